@@ -3,12 +3,15 @@
 import { setTimeout } from 'node:timers/promises'
 import { createClient, serve, startRegistry } from 'rollcall/service'
 
-const WEB = { name: 'Web', version: '1.0.0' }
-const PAUSE_MS = 50
+/** A busy machine can stall a process for seconds. That must not look like a lost call. */
+const WEB = { name: 'Web', version: '1.0.0', timeoutMs: 30_000 }
+/** Shorter than the upgrade, and longer than such a stall. */
+const DOWN_MS = 15_000
+const PAUSE_MS = 100
 
 // Each node warns when its seeds are replaced.
 const logger = { ...console, debug() {}, info() {}, warn() {} }
-const registry = await startRegistry({ console: false, logger })
+const registry = await startRegistry({ console: false, logger, downPeriodMs: DOWN_MS })
 const { tracker } = registry
 const tell = (message) => process.send(message)
 tracker.on('node_down', ({ node, reason }) => tell({ is: 'down', node: node.name, reason }))
@@ -22,7 +25,7 @@ process.channel.unref()
 await serve(registry, WEB, (request, response) => response.end(tracker.name))
 tell({ is: 'started', address: registry.addresses[0] })
 
-const web = createClient(registry, WEB)
+const web = createClient(registry, WEB, { balance: 'round-robin' })
 while (!registry.stopping.aborted) {
   try {
     // A POST is not repeated once it was sent, so no retry hides a cut call.

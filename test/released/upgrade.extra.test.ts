@@ -44,8 +44,6 @@ class Services {
       ROLLCALL_NAME: name,
       ROLLCALL_CLUSTER: CLUSTER,
       ROLLCALL_SECRET: this.#secret,
-      // The upgrade lasts several of its down periods.
-      ROLLCALL_PROFILE: 'lan',
       ...(seeds.length > 0 && { ROLLCALL_JOIN: seeds.join() }),
     }
     const child = fork(script, { env, execArgv: [] })
