@@ -9,7 +9,12 @@ import { serveHttp } from '../../src/http/index.ts'
 import { StateSaver } from '../../src/transports/libp2p/storage/state-saver.ts'
 
 const [folder, cluster] = process.argv.slice(2) as [string, string]
-const registry = await createRegistry({ cluster, name: 'troubled', stateFile: `${folder}/state` })
+const registry = await createRegistry({
+  cluster,
+  name: 'troubled',
+  logger: false,
+  stateFile: `${folder}/state`,
+})
 const { url, port } = await serveHttp(registry, { port: 0, token: 't' })
 const { path } = await openConsole(registry, { path: `${folder}/c.sock` })
 for (const check of [tcpProbe(`localhost:${port}`), httpProbe(`${url}/healthz`)]) {

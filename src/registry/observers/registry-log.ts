@@ -1,7 +1,7 @@
 import { isError } from '../../base/realms.ts'
 import { TokenBucket } from '../../base/token-bucket.ts'
 import type { RollcallError, RollcallErrorCode } from '../../base/errors.ts'
-import { isLogged, writeLine } from '../../tracker/log/logger.ts'
+import { isLogged, writeLine, type LogLevel, type ProblemDetails } from '../../tracker/log/logger.ts'
 import { warnOfProblems, withAdvice } from '../../tracker/log/node-warnings.ts'
 import { RepeatedWarnings, type Warning } from '../../tracker/log/repeated-warnings.ts'
 import { describeStart } from '../../tracker/log/start-line.ts'
@@ -40,7 +40,7 @@ export class RegistryLog {
   constructor(logger: Logger | undefined, clock: Clock) {
     this.logger = logger
     this.#clock = clock
-    this.#warnings = new RepeatedWarnings(clock, (line) => this.#write('warn', line))
+    this.#warnings = new RepeatedWarnings(clock, (line, details) => this.#write('warn', line, { details }))
   }
 
   /** Whether it has no lines about services that come and go. */
@@ -90,7 +90,7 @@ export class RegistryLog {
   #writeAboutService({ id }: Instance, line: () => string): void {
     if (this.silent) return
     if (this.#serviceLines.take(1, this.#clock.now())) {
-      this.#write('info', line(), incarnationOf(id))
+      this.#write('info', line(), { incarnation: incarnationOf(id) })
       return
     }
     const { perSecond } = SERVICE_LINES
@@ -222,9 +222,21 @@ export class RegistryLog {
     if (isLogged(this.logger, 'warn')) this.#warnings.warn(warning)
   }
 
-  #write(level: keyof Logger, line: string, incarnation = this.#position.incarnation): void {
+  #write(
+    level: LogLevel,
+    line: string,
+    {
+      incarnation = this.#position.incarnation,
+      details,
+    }: { readonly incarnation?: number | undefined; readonly details?: ProblemDetails | undefined } = {},
+  ): void {
     if (this.logger === undefined) return
-    writeLine(this.logger, level, withPosition(line, { revision: this.#position.revision, incarnation }))
+    writeLine(
+      this.logger,
+      level,
+      withPosition(line, { revision: this.#position.revision, incarnation }),
+      details,
+    )
   }
 }
 

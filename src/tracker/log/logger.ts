@@ -9,7 +9,17 @@ export interface Logger {
   info(message: string): void
   warn(message: string): void
   error(message: string): void
+  /** @internal Receives the warnings about an event `problem` in place of `warn`. The agent logs the details as fields. */
+  warnOfProblem?(message: string, details: ProblemDetails): void
 }
+
+/** @internal */
+export interface ProblemDetails {
+  readonly code: string
+  readonly where: string
+}
+
+export type LogLevel = (typeof LEVELS)[number]
 
 const LEVELS = ['debug', 'info', 'warn', 'error'] as const satisfies readonly (keyof Logger)[]
 
@@ -34,7 +44,7 @@ export function resolveLogger(option: Logger | false = STDERR_LOGGER): Logger {
 }
 
 /** False if a line of this level would be dropped, so that the work for it can be saved. */
-export const isLogged = (logger: Logger | undefined, level: keyof Logger): boolean =>
+export const isLogged = (logger: Logger | undefined, level: LogLevel): boolean =>
   logger !== undefined && logger[level] !== ignore
 
 /** The logger of each tracker, or of its registry. */
@@ -54,9 +64,11 @@ const failing = new WeakSet<Logger>()
  * Gives a line to a logger. If it cannot write, as on a full disk, the process gets one warning until it can again. Any other
  * error of the logger becomes an `uncaughtException`.
  */
-export function writeLine(logger: Logger, level: keyof Logger, line: string): void {
+export function writeLine(logger: Logger, level: LogLevel, line: string, details?: ProblemDetails): void {
   try {
-    logger[level](hidePasswords(line))
+    if (details !== undefined && logger.warnOfProblem !== undefined)
+      logger.warnOfProblem(hidePasswords(line), details)
+    else logger[level](hidePasswords(line))
     failing.delete(logger)
   } catch (error) {
     if (!(isError(error) && 'syscall' in error)) throwUncaught(error)

@@ -69,6 +69,7 @@ export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => voi
     warn({
       kind: 'problem',
       where: `${error.code} ${where}`,
+      details: { code: error.code, where },
       text: () => {
         const [name, { code, message }] = [nameOf(tracker, where), error]
         if (!message.includes(where)) return withAdvice(`${name}: `, error)

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '../../base/time/clock.ts'
+import type { ProblemDetails } from './logger.ts'
 
 /** Times between two lines about one cause, ms. The last one repeats. */
 const DISTANCES_MS = [60_000, 600_000, 3_600_000] as const
@@ -12,6 +13,7 @@ export interface Warning {
   /** Where it happened. Together with `kind` it identifies the cause. */
   readonly where: string
   readonly text: () => string
+  readonly details?: ProblemDetails
   /** Whether the cause still exists, although nothing reports it again. Default: no. */
   readonly goesOn?: (() => boolean) | undefined
 }
@@ -37,10 +39,10 @@ interface Cause {
  */
 export class RepeatedWarnings {
   readonly #clock: Clock
-  readonly #write: (line: string) => void
+  readonly #write: (line: string, details?: ProblemDetails) => void
   readonly #kinds = new Map<string, Map<string, Cause>>()
 
-  constructor(clock: Clock, write: (line: string) => void) {
+  constructor(clock: Clock, write: (line: string, details?: ProblemDetails) => void) {
     this.#clock = clock
     this.#write = write
   }
@@ -113,7 +115,7 @@ export class RepeatedWarnings {
     cause.lines++
     cause.repeats = 0
     cause.timer = this.#clock.setTimer(() => this.#check(cause, distance), distance)
-    this.#write(`${cause.warning.text()}${suffix}`)
+    this.#write(`${cause.warning.text()}${suffix}`, cause.warning.details)
   }
 
   /** `distance` has passed since the last line. */

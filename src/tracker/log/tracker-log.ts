@@ -18,7 +18,7 @@ export function logTracker(tracker: Tracker, logger: Logger): void {
   const start = describeStart(tracker)
   if (start !== undefined) writeLine(logger, 'info', start)
   const { clock } = internalsOf(tracker)
-  const warnings = new RepeatedWarnings(clock, (line) => writeLine(logger, 'warn', line))
+  const warnings = new RepeatedWarnings(clock, (line, details) => writeLine(logger, 'warn', line, details))
   const stop = warnOfProblems(tracker, (warning) => warnings.warn(warning))
   const lines = new TokenBucket(NODE_LINES.perSecond, NODE_LINES.burstSeconds)
   const tell = ({ id, name }: NodeInfo, what: string): void => {

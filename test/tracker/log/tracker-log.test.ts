@@ -166,3 +166,13 @@ test('a simulated node has no log by default', () =>
     await net.run(60_000)
     expect(stderr).not.toHaveBeenCalled()
   }))
+
+test('a logger that asks for it gets the code and the place of a problem, also if the warning comes later', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const warnOfProblem = vi.fn()
+    await start(net, 'a', 'a-1', ['/memory/b'], { ...recordLog().logger, warnOfProblem })
+    await net.run(15_000)
+    expect(warnOfProblem.mock.calls).toEqual([
+      [expect.stringContaining('cannot connect'), { code: 'ROLLCALL_PEER_UNREACHABLE', where: '/memory/b' }],
+    ])
+  }))
