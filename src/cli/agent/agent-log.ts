@@ -17,8 +17,8 @@ export class AgentLog implements Logger {
   readonly #output: NodeJS.WritableStream
   readonly #json: boolean
   readonly #lowest: number
-  /** Details for the warnings of the registry. Set while a problem is reported. */
-  problem: object | undefined
+  /** It describes the node. The agent logs it once it runs, so that a failed start prints only its error. */
+  startLine: string | undefined
   /** Gives its numbers to each line that has none. Set when the node has started. */
   registry: LogPosition | undefined
 
@@ -31,13 +31,17 @@ export class AgentLog implements Logger {
 
   /**
    * The logger for a registry. A registry logs every instance that comes or goes at level `info`. In a large cluster these
-   * are thousands of lines at the start, so here they have level `debug`.
+   * are thousands of lines at the start, so here they have level `debug`. Its first line becomes `startLine`.
    */
   get forRegistry(): Logger {
     return {
       debug: (message) => this.debug(message),
-      info: (message) => this.debug(message),
-      warn: (message) => this.warn(message, this.problem),
+      info: (message) => {
+        if (this.startLine === undefined) this.startLine = message
+        else this.debug(message)
+      },
+      warn: (message) => this.warn(message),
+      warnOfProblem: (message, details) => this.warn(message, details),
       error: (message) => this.error(message),
     }
   }

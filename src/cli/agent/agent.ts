@@ -37,7 +37,6 @@ export async function runAgent(
     if (registry === undefined) process.exit()
     try {
       log.registry = registry
-      addProblemDetails(registry, log)
       await serve(registry, config, printer, signal.received, log)
     } finally {
       await registry.close()
@@ -67,6 +66,7 @@ async function serve(
   const role = config.role && (await startRole(config.role, registry, log))
   // It starts last, because `/readyz` speaks for the whole process.
   const http = httpOptions && (await serveHttp(registry, httpOptions))
+  if (log.startLine !== undefined) log.info(log.startLine)
   printer.onOutputError(({ message }) =>
     log.warn(`The line "ready" was not printed, but the node runs: ${message}`),
   )
@@ -94,12 +94,6 @@ async function metricsOf(registry: Registry): Promise<readonly MetricsSource[]> 
     if (!(error instanceof RollcallError)) throw error
     return [{ contentType: 'text/plain', metrics: () => Promise.reject(error) }]
   }
-}
-
-/** The registry logs a problem while this event is dispatched. This adds the code and the place, for `--json`. */
-function addProblemDetails({ tracker }: Registry, log: AgentLog): void {
-  tracker.prependListener('problem', ({ where, error: { code } }) => (log.problem = { code, where }))
-  tracker.on('problem', () => (log.problem = undefined))
 }
 
 /** What the line `ready` calls each place. */

@@ -88,6 +88,9 @@ test('after the agent has joined, it logs one line with the number of nodes and 
   await waitFor(() => expect(errors()).toContain('has joined'))
   expect(errors()).toContain('"level":"info","message":"has joined: sees 1 other node and 20 instances"')
   expect(errors()).not.toContain('Orders')
+  expect(errors().split('\n')[0]).toMatch(
+    /"level":"info".*has started in the cluster rollcall at .*without a secret/,
+  )
 })
 
 test('with an unreachable seed, the agent is ready, and logs why it has met no other node', async () => {
