@@ -33,8 +33,7 @@ const QUOTE_IT = 'If it is a key, put it in quotes. If not, begin the line with 
  * @param ownName - matches the variables whose value is a key
  */
 export function readKeyLines(text: string, ownName: RegExp, source: Source, warn: Warn): [Line, ...Line[]] {
-  const all = readLines(text, ownName, source)
-  const lines = all.filter(({ kind }) => kind !== 'ignored')
+  const lines = readLines(text, ownName, source)
   const refuse = ({ number }: Line): never => {
     throw sourceError(source, `may be a key, a comment or a setting. ${QUOTE_IT}`, number)
   }
@@ -53,8 +52,8 @@ export function readKeyLines(text: string, ownName: RegExp, source: Source, warn
   }
   const [only, second] = doubtful
   if (only === undefined) {
-    const fault = all.length === 0 ? 'must not be empty' : 'has only comments or other settings, and no key'
-    throw sourceError(source, fault, all[0]?.number)
+    const fault = lines.length === 0 ? 'must not be empty' : 'has only comments or other settings, and no key'
+    throw sourceError(source, fault, lines[0]?.number)
   }
   if (second !== undefined || /\s/.test(only.text)) refuse(second ?? only)
   warn(`${source.place(only.number)} counts as the key, but looks like a comment or a setting. ${QUOTE_IT}`)

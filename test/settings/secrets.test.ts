@@ -116,6 +116,7 @@ test.each([
   '["A", "B"]',
   '\'["A","B"]\'',
   '[\n  "A",\n  "B"\n]',
+  ' [\r\n  "A",\r\n  "B"\r\n  ]\r\n',
   'A\nB',
   '# ours\nROLLCALL_SECRET=["A","B"]',
 ])('the list %j gives its keys', (form) => {
@@ -148,6 +149,7 @@ test.each([
   '[\\"A\\",\\"B\\"]',
   '["A",\n"B"]',
   '["A", "short"]',
+  '[\n"A",\n"B, and more words"\n]',
   '["A", "B\\u0021"]',
   'ROLLCALL_SECRET=A,B',
 ])('the list %j is refused, with the form to write', (form) => {
@@ -180,7 +182,7 @@ test('a wrapped key gets a warning, or is refused if its last line is short', ()
     createHash('sha512')
       .digest('base64')
       .match(new RegExp(`.{1,${width}}`, 'g'))!
-  expect(read([COMMENT, ...wrap(64)].join('\n'))).toEqual({
+  expect(read([COMMENT, ...wrap(64)].join('\r\n'))).toEqual({
     secret: wrap(64),
     warnings: [expect.stringMatching(/line 2, .* wrapped/)],
   })
@@ -189,6 +191,11 @@ test('a wrapped key gets a warning, or is refused if its last line is short', ()
 
 test('two usual keys do not look wrapped', () => {
   const long = createHash('sha384').digest('base64')
-  for (const text of [`${KEY}${NEXT}\n${NEXT}${KEY}`, `${long}\n${KEY}`, `"${long}"\n"${long}"`])
+  for (const text of [
+    `${KEY}${NEXT}\n${NEXT}${KEY}`,
+    `${KEY}${NEXT}\n${PAIRS[1]![0]!}`,
+    `${long}\n${KEY}`,
+    `"${long}"\n"${long}"`,
+  ])
     expect(read(text).warnings).toEqual([])
 })

@@ -20,6 +20,10 @@ test.each([
   ])
 })
 
+test('a known variable gets no warning', () => {
+  expect(warningsOf({ ROLLCALL_JOIN: 'a:1', ROLLCALL_URL: '', ROLLCALL_TEST_SEED: '2' })).toEqual([])
+})
+
 test('a value that has slipped into the name is not printed', () => {
   expect(warningsOf({ 'ROLLCALL_SECRET: hunter2': '' })).toEqual([
     expect.stringContaining('ROLLCALL_SECRET… is unknown'),
