@@ -84,6 +84,21 @@ test('two clusters set nobody offline, say so once, and still save their own lea
     expect(online()).toEqual(['b', 'x'])
   }))
 
+test('a new reporter says it once, also while the mark of the one before is still there', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { problems, write, lone } = setUp(net)
+    const nodes = await cluster(3, { net })
+    for (const node of nodes) {
+      write(node)
+      await net.run(1_000)
+    }
+    write(await lone('x'))
+    await net.run(30_000)
+    void nodes[0].close()
+    await net.run(90_000)
+    expect(problems.sort()).toEqual(['a', 'b', 'x'].map((name) => `${name} ${SHARED}`))
+  }))
+
 test('a server without users leaves no mark, sets nobody offline, and says why', () =>
   simulate({ seed: 1 }, async (net) => {
     const { database, marks, problems, write, lone } = setUp(net)
