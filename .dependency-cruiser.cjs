@@ -131,9 +131,10 @@ module.exports = {
     only('fetch', [
       REGISTRY_API,
       '^src/tracker/ports\\.ts$',
-      '^src/registry/(definition/definition|lookup/query|versions/generation-cache)\\.ts$',
-      '^node_modules/undici/',
-      '^(node:)?(buffer|crypto|async_hooks|diagnostics_channel|net|perf_hooks|stream|timers)$',
+      '^src/registry/(definition/definition|lookup/(query|selector)|versions/generation-cache)\\.ts$',
+      '^src/optional-packages/',
+      '^node_modules/(denque|undici)/',
+      '^(node:)?(buffer|crypto|async_hooks|diagnostics_channel|net|stream|stream/web|util|zlib)$',
     ]),
     only('service', [
       REGISTRY_API,

@@ -14,19 +14,9 @@ const outside = currentContext()
 /** Runs work that outlives its caller. What it starts neither sees the stores of the caller, nor keeps them alive. */
 export const outsideRequests = <Result>(work: () => Result): Result => outside.runInAsyncScope(work)
 
-/**
- * Holds the call that a client has given to a wrapper of `fetch`. Calls that start in this context do not pass that wrapper.
- * Unused until there is such a wrapper, because it slows all promises before Node 24.
- */
-export const wrapperContext = new AsyncLocalStorage<object | undefined>()
-
-/** Runs listeners of the program. They are no part of a wrapper of `fetch`, even if it has caused their event. */
-export const outsideWrapper = <Result>(work: () => Result): Result =>
-  wrapperContext.getStore() === undefined ? work() : wrapperContext.run(undefined, work)
-
 /** Returns a listener that runs in the context of this moment, whoever causes its call. */
 export function inThisContext<Value>(listener: (value: Value) => void): (value: Value) => void {
-  const context = outsideWrapper(currentContext)
+  const context = currentContext()
   return (value) => context.runInAsyncScope(listener, undefined, value)
 }
 

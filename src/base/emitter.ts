@@ -1,6 +1,5 @@
 import { EventEmitter } from 'node:events'
 import Denque from 'denque'
-import { outsideWrapper } from './context.ts'
 import { adopted, guardedIfOwned } from './owned-callbacks.ts'
 import { RollcallError } from './errors.ts'
 import { throwUncaught } from './uncaught.ts'
@@ -56,7 +55,7 @@ export class Emitter<Events extends { [Event in keyof Events]: unknown[] }> exte
         : undefined
     for (const listener of monitors === undefined ? listeners : [...monitors, ...listeners]) {
       try {
-        outsideWrapper(() => void Reflect.apply(this.#guarded(event, listener), this, payload))
+        Reflect.apply(this.#guarded(event, listener), this, payload)
       } catch (error) {
         throwUncaught(error)
       }

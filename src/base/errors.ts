@@ -63,10 +63,10 @@ export const ERROR_CODES = {
   ROLLCALL_CALL_NOFUNCTION: 'A call found instances with a matching version, but none offers the function.',
   ROLLCALL_CALL_NOINSTANCE:
     'A call found instances with a matching version, but none is ready and matches the filters.',
-  ROLLCALL_CALL_TIMEOUT: 'The last attempt of a call got no response in time.',
+  ROLLCALL_CALL_TIMEOUT: 'A call has reached its deadline, or its last attempt got no response in time.',
   ROLLCALL_CALL_FAILED: 'The last attempt of a call got no connection, or its connection broke.',
   ROLLCALL_FETCH_UNSUPPORTED:
-    'The global fetch ignores the option dispatcher, so createFetch cannot call a service with it.',
+    'The option fetch ignores the option dispatcher, or the global fetch leads back to a client without that option.',
   ROLLCALL_PROXY_NO_ROUTE: 'Proxy: no route has this host and path.',
   ROLLCALL_PROXY_REQUEST: 'Proxy: the request is invalid, too long or too slow.',
   ROLLCALL_DOCKER_ENGINE:

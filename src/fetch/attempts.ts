@@ -70,12 +70,17 @@ export class CallError extends RollcallError {
   /** @internal */
   constructor(code: RollcallErrorCode, service: string, problem: string, attempts: readonly Attempt[]) {
     const cause = attempts.at(-1)?.error
-    const details = attempts.map((attempt) => `. ${describe(attempt)}`).join('')
+    const shown = attempts.map(withoutPassword)
+    const details = shown.map((attempt) => `. ${describe(attempt)}`).join('')
     super(code, `The call to ${JSON.stringify(service)} ${problem}${details}`, cause && { cause })
     this.service = service
-    this.attempts = attempts.map(withoutPassword)
+    this.attempts = shown
   }
 }
+
+/** @param where - a place that knows nothing of the deadline */
+export const lateError = (service: string, where: string): CallError =>
+  new CallError('ROLLCALL_CALL_TIMEOUT', service, `reached its deadline ${where}`, [])
 
 /** Programs log an error with all its fields. */
 function withoutPassword(attempt: Attempt): Attempt {

@@ -1,15 +1,13 @@
 import { channel } from 'node:diagnostics_channel'
 import { backoff } from '../base/backoff.ts'
-import { performance } from '../base/timers.ts'
-import { outsideWrapper } from '../base/context.ts'
 import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
-import type { Timer } from '../base/time/clock.ts'
+import type { Clock, Timer } from '../base/time/clock.ts'
 import { setDeadline } from '../base/time/deadline.ts'
-import { systemClock } from '../base/time/system.ts'
 import { MAX_TIMER_MS } from '../base/validation.ts'
 import { SERVICE_DEFAULTS } from '../registry/definition/definition.ts'
 import { nameOf } from '../registry/lookup/query.ts'
-import type { CallOutcome, LookupError, ServicePick } from '../registry/api/lookups.ts'
+import type { CallSelector } from '../registry/lookup/selector.ts'
+import type { CallOutcome, LookupError, LookupHit, ServicePick } from '../registry/api/lookups.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { CallOptions, Instance, ServiceRef } from '../registry/api/types.ts'
 import { CALL_CHANNELS, CallError, type Attempt, type AttemptEnd, type CallEvent } from './attempts.ts'
@@ -18,11 +16,12 @@ import type { OneService } from './one-service.ts'
 import type { CallPlan } from './options.ts'
 import { retryAfterMs } from './retry-after.ts'
 import type { RetryBudget } from './retry-budget.ts'
-import { heldTooLong } from './waiting.ts'
+import type { Slots, Wish } from './slots.ts'
 import { internalsOf } from '../tracker/internals.ts'
 
 export interface CallContext {
   readonly registry: Registry
+  readonly clock: Clock
   readonly budgetOf: (service: string) => RetryBudget
   /** Defined for the calls of `createClient`, which wait for an instance. */
   readonly oneService: OneService | undefined
@@ -35,8 +34,8 @@ export interface CallRequest extends Pick<CallEvent, 'method' | 'path' | 'header
   readonly plan: CallPlan
   /** Whether an instance may get the request although another one got it before. */
   readonly isRepeatable: boolean
-  /** Whether its body is a stream, which takes any time. Then only `deadlineMs` limits the whole call. */
-  readonly isStreamed: boolean
+  /** Whether its body is a stream or long, and so takes any time. Then only `deadlineMs` limits the whole call. */
+  readonly isUpload: boolean
 }
 
 type OwnEvent = CallEvent & { readonly attempts: Attempt[]; error: Error | undefined }
@@ -47,9 +46,7 @@ interface Running {
   readonly instance: Instance
   readonly options: CallOptions
   readonly startedAt: number
-  /** Its start, or when it left the queue of an instance that was busy. */
-  turnAt: number
-  /** Since when it waits for the instance. Infinity while it waits for the source of its body, or in its pool. */
+  /** Since when it waits for the instance. Infinity while it waits for the source of its body. */
   waitingSince: number
   status: number | undefined
   /** Whether a broken connection says nothing about the instance. */
@@ -74,6 +71,8 @@ const MAX_FAILOVERS = 5
 /** The pauses after which a waiting call connects again to an instance that it could not reach. */
 const REDIAL_MS = { first: 200, most: 2_000 }
 
+const NONE: readonly string[] = []
+
 const CHANNELS = {
   start: channel(CALL_CHANNELS.start),
   attempt: channel(CALL_CHANNELS.attempt),
@@ -90,7 +89,7 @@ const outcomeOf = (status = 0): CallOutcome => (isUnavailable(status) ? 'error' 
 
 /**
  * The decisions of one call: which instance is asked, for how long, and whether another attempt follows. It sends nothing.
- * `begin` starts an attempt. `answered`, `failed` or `end` says how it went.
+ * `choose` and `begin` start an attempt. `answered`, `failed` or `end` says how it went.
  */
 export class Call {
   readonly #context: CallContext
@@ -98,9 +97,14 @@ export class Call {
   /** Undefined until a subscriber or a failed attempt needs it. */
   #lazyEvent: OwnEvent | undefined
   #running: Running | undefined
-  /** The pick for the next attempt, if `failed` has made it. */
-  #next: ServicePick | undefined
+  /** The instance for the next attempt, if `failOver` has chosen it. */
+  #next: LookupHit | undefined
+  readonly #startedAt: number
   #deadline: number
+  /** The time that a default deadline may still gain, if a host does not answer a connection. */
+  #spareMs = 0
+  /** An instance has asked not to be called again before this time. */
+  #askedUntil = 0
   #retries = 0
   #failovers = 0
   #hasWaited = false
@@ -108,11 +112,14 @@ export class Call {
   #redialAt: number | undefined
   /** When the wait for an instance ends, while the call has no deadline. */
   #waitEndsAt: number | undefined
+  /** The same for the wait for a slot. */
+  #queueEndsAt: number | undefined
 
   constructor(context: CallContext, request: CallRequest) {
     this.#context = context
     this.#request = request
-    this.#deadline = request.plan.deadline?.at ?? Infinity
+    this.#startedAt = context.clock.now()
+    this.#deadline = request.plan.deadlineAt ?? this.#startedAt + (request.plan.deadlineMs ?? Infinity)
     this.#publish('start')
   }
 
@@ -137,52 +144,76 @@ export class Call {
     return this.#lazyEvent === undefined || this.#lazyEvent.attempts.length === 0
   }
 
-  /** Lets `deadlineMs` count from now, because the first attempt must wait. */
-  startEarly(): void {
-    this.#deadline = Math.min(this.#deadline, performance.now() + (this.#request.plan.deadlineMs ?? Infinity))
+  get #now(): number {
+    return this.#context.clock.now()
+  }
+
+  get #selector(): CallSelector {
+    const { service, plan } = this.#request
+    return this.#context.registry.lookups.selectorOfCalls(service, plan.requirement, plan.lookup)
   }
 
   /** Chooses the instance for the next attempt. Undefined: call `wait` first. Throws a `CallError`, or as `registry.lookup`. */
-  begin(): Instance | undefined {
-    // A wrapper of `fetch` has held the call so long that its caller has given up.
-    if (this.#request.plan.deadline !== undefined && this.#isFresh && !this.#hasWaited && this.#leftMs === 0)
-      throw heldTooLong(this.#event.service)
+  choose(): Wish | undefined {
     if (this.#hasWaited)
       this.#request = { ...this.#request, service: this.#request.findService?.() ?? this.#request.service }
-    const pick = this.#next ?? this.#acquire()
+    const [selector, tried] = [this.#selector, this.#tried]
+    const result = this.#next ?? selector.choose(this.#request.plan.lookup?.key, tried)
     this.#next = undefined
-    const { result } = pick
-    const isUntried = this.#isUntried(pick)
-    if (this.#redialAt !== undefined && performance.now() >= this.#redialAt) this.#redialAt = undefined
+    const isUntried = result.ok && !tried.includes(result.service.id)
+    if (this.#redialAt !== undefined && this.#now >= this.#redialAt) this.#redialAt = undefined
     const isUsable = result.ok && (isUntried || this.#redialAt === undefined)
-    if ((!isUntried && this.#mayWaitForSync) || (!isUsable && this.#mayWaitForInstance)) {
-      pick.release()
-      return undefined
-    }
-    if (!isUsable) {
-      pick.release()
-      throw this.#missError(result.ok ? undefined : result.error)
-    }
+    if ((!isUntried && this.#mayWaitForSync) || (!isUsable && this.#mayWaitForInstance)) return undefined
+    if (!isUsable) throw this.#missError(result.ok ? undefined : result.error)
     this.#redialAt = undefined
-    const startedAt = performance.now()
-    const options = callOptionsFor(this.#request.plan, this.#request.path, result.service)
+    return { selector, chosen: result, avoided: isUntried ? tried : NONE }
+  }
+
+  /** Waits until the deadline for a slot. Without one so far, it waits as long as the call could take at the chosen instance. */
+  queue(
+    slots: Slots,
+    wish: Wish,
+    wake: (free: LookupHit | undefined) => void,
+    expired: (error: Error) => void,
+  ): Timer {
+    const { plan, path } = this.#request
+    this.#queueEndsAt ??= this.#now + totalMs(callOptionsFor(plan, path, wish.chosen.service))
+    const endsAt = this.#deadline === Infinity ? this.#queueEndsAt : this.#deadline
+    const problem = 'found no free connection in time. Raise deadlineMs or pool.connections'
+    const expire = (): void => expired(this.#error('ROLLCALL_CALL_TIMEOUT', problem))
+    const timer = setDeadline(this.#context.clock, expire, Math.max(0, Math.ceil(endsAt - this.#now)))
+    const leave = slots.wait(wish, wake)
+    return {
+      cancel() {
+        timer.cancel()
+        leave()
+      },
+    }
+  }
+
+  /** Starts an attempt. Throws a `CallError` if the deadline has passed. */
+  begin({ selector }: Wish, hit: LookupHit): void {
+    const { service, plan, path, isUpload } = this.#request
+    const startedAt = this.#now
+    if (startedAt >= this.#deadline)
+      throw this.#error('ROLLCALL_CALL_TIMEOUT', 'reached its deadline before it was sent')
+    const options = callOptionsFor(plan, path, hit.service)
+    this.#queueEndsAt = undefined
     this.#running = {
-      pick,
-      instance: result.service,
+      pick: selector.pickOf(hit, plan.lookup?.key),
+      instance: hit.service,
       options,
       startedAt,
-      turnAt: startedAt,
       waitingSince: startedAt,
       status: undefined,
       isExcused: false,
     }
-    if (this.#isFresh) {
-      const { service, plan, isStreamed } = this.#request
-      const sumMs = isStreamed ? Infinity : totalMs(options)
-      this.#deadline = Math.min(this.#deadline, startedAt + (plan.deadlineMs ?? sumMs))
-      this.#context.budgetOf(nameOf(service)).addCall(startedAt)
+    if (!this.#isFresh) return
+    if (plan.deadlineMs === undefined && !isUpload) {
+      this.#deadline = startedAt + totalMs(options)
+      this.#spareMs = options.timeoutMs
     }
-    return result.service
+    this.#context.budgetOf(nameOf(service)).addCall(startedAt)
   }
 
   /** @param miss - undefined if the lookup finds only instances that this call could not reach */
@@ -213,8 +244,8 @@ export class Call {
   #waitLeftMs({ definition }: OneService): number {
     const { plan, path } = this.#request
     if (this.#deadline !== Infinity) return this.#leftMs
-    this.#waitEndsAt ??= performance.now() + totalMs(callOptionsFor(plan, path, definition))
-    return Math.min(MAX_TIMER_MS, Math.ceil(this.#waitEndsAt - performance.now()))
+    this.#waitEndsAt ??= this.#now + totalMs(callOptionsFor(plan, path, definition))
+    return Math.min(MAX_TIMER_MS, Math.ceil(this.#waitEndsAt - this.#now))
   }
 
   /** Waits for a change of the service. Or waits until this node has caught up, at most as long as an attempt would. */
@@ -222,7 +253,6 @@ export class Call {
     const { registry, oneService } = this.#context
     const waitsIn = oneService?.mayWait === true ? oneService : undefined
     this.#hasWaited = true
-    this.startEarly()
     const cancel = (): void => {
       stopWaiting()
       timer.cancel()
@@ -231,65 +261,44 @@ export class Call {
       cancel()
       then()
     }
-    const untilRedialMs = Math.ceil((this.#redialAt ?? Infinity) - performance.now())
+    const untilRedialMs = Math.ceil((this.#redialAt ?? Infinity) - this.#now)
     const limitMs =
       waitsIn === undefined
         ? Math.min(this.#request.plan.timeoutMs ?? SERVICE_DEFAULTS.timeoutMs, this.#leftMs)
         : Math.max(0, Math.min(this.#waitLeftMs(waitsIn), untilRedialMs))
-    const timer = setDeadline(systemClock, end, limitMs)
+    const timer = setDeadline(this.#context.clock, end, limitMs)
     const stopWaiting = waitsIn?.wait(end) ?? internalsOf(registry.tracker).thaw.whenOver(end)
     return { cancel }
   }
 
-  /** When the whole call times out, on the clock of `performance.now()`. It may be Infinity. */
+  /** When the whole call times out, on the clock of the registry. It may be Infinity. */
   get deadline(): number {
     return this.#deadline
   }
 
   /** Time until the deadline, ms. */
   get #leftMs(): number {
-    return Math.max(0, Math.ceil(this.#deadline - performance.now()))
+    return Math.max(0, Math.ceil(this.#deadline - this.#now))
   }
 
-  /** When the running attempt times out, if it waits for the instance from `since` on. Default: from its start. */
-  attemptDueAt(since = this.#running?.startedAt ?? 0): number {
-    return Math.min(since + this.timeoutMs, this.#deadline)
+  /** When the running attempt times out. */
+  get dueAt(): number {
+    const { waitingSince = 0, options } = this.#running ?? {}
+    return Math.min(waitingSince + (options?.timeoutMs ?? 0), this.#deadline)
   }
 
-  /** That of the running attempt. */
-  get timeoutMs(): number {
-    return this.#running?.options.timeoutMs ?? 0
+  /** If the running attempt has no connection by then, half of the time is left for another instance. */
+  get connectDueAt(): number {
+    return Math.min(this.dueAt, ((this.#running?.startedAt ?? 0) + this.#deadline + this.#spareMs) / 2)
   }
 
-  waitsFor(side: 'source' | 'queue' | 'instance'): void {
-    if (this.#running !== undefined)
-      this.#running.waitingSince = side === 'instance' ? performance.now() : Infinity
+  /** When the body of the response times out. */
+  get bodyDueAt(): number {
+    return this.#request.plan.deadlineMs === undefined ? Infinity : this.#deadline
   }
 
-  /**
-   * The running attempt has got a connection. Returns when it times out.
-   *
-   * - Its time-out starts now if the instance has answered other calls meanwhile. Otherwise the wait counts, and so it does if the
-   *   default deadline needs the time for a retry.
-   * - If the wait has used up the time-out, the attempt gets a new one. That lasts until the deadline if no retry fits after it.
-   * - It gets none at a silent instance while its first timer is still to fire and a retry is left: that retry needs the time.
-   *
-   * @param hasKeptPlace - whether its timer has already fired once in the queue
-   */
-  leftQueue(answeredAt: number, hasKeptPlace: boolean): number {
-    const [running, now] = [this.#running, performance.now()]
-    if (running === undefined) return Infinity
-    if (answeredAt >= running.startedAt) running.turnAt = now
-    running.waitingSince = running.turnAt
-    const { isRepeatable, plan } = this.#request
-    const needsTime =
-      isRepeatable && plan.deadlineMs === undefined && this.#retries < running.options.retry.limit
-    const dueAt = this.attemptDueAt(needsTime ? running.startedAt : running.turnAt)
-    const isSilent = answeredAt < now - this.timeoutMs
-    if (dueAt > now || (needsTime && isSilent && !hasKeptPlace)) return dueAt
-    const newDueAt = this.attemptDueAt(now)
-    const isLast = needsTime && this.#deadline - newDueAt <= running.options.retry.afterMs
-    return isLast ? this.#deadline : newDueAt
+  waitsFor(side: 'source' | 'instance'): void {
+    if (this.#running !== undefined) this.#running.waitingSince = side === 'instance' ? this.#now : Infinity
   }
 
   /** A response begins. Returns the pause before the next attempt, ms. Undefined: the caller gets this response. */
@@ -303,9 +312,11 @@ export class Call {
       if (isUnavailable(status)) running.pick.report('error')
     } else running.pick.endTrial?.(status >= 400 && status <= 499)
     if (status < 429 || !this.#request.isRepeatable) return undefined
-    const askedMs = retryAfterMs(retryAfter, Date.now())
-    const isWorthIt = isUnavailable(status) || (status === 429 && askedMs !== undefined)
-    const pauseMs = isWorthIt ? this.#takeRetry(running, askedMs) : undefined
+    const askedMs = retryAfterMs(retryAfter, this.#context.clock.wallNow())
+    if (!isUnavailable(status) && (status !== 429 || askedMs === undefined)) return undefined
+    this.#askedUntil = Math.max(this.#askedUntil, this.#now + (askedMs ?? 0))
+    // A 429 is about this caller, so another instance would give the same answer.
+    const pauseMs = this.#takeRetry(running, status === 429 ? askedMs : 0)
     if (pauseMs !== undefined) this.#endAttempt('answered')
     return pauseMs
   }
@@ -327,13 +338,10 @@ export class Call {
   ): number | CallError {
     const running = this.#running
     if (SHORTAGES.includes(error?.code)) this.excuse()
+    const failsOver =
+      running !== undefined && !isSent && (this.#next !== undefined || this.failOver(why === 'timeout'))
     this.#endAttempt(why, error)
-    if (
-      running !== undefined &&
-      !isSent &&
-      (this.#next !== undefined || this.failOver() || this.#mayWaitForSync)
-    )
-      return 0
+    if (failsOver || (running !== undefined && !isSent && this.#mayWaitForSync)) return 0
     // If a response has begun, the caller has a part of it.
     const mayRetry = running?.status === undefined && (!isSent || this.#request.isRepeatable)
     const pauseMs = running !== undefined && mayRetry ? this.#takeRetry(running) : undefined
@@ -343,18 +351,19 @@ export class Call {
       // No event says that a registered server listens again.
       const redialMs = backoff(REDIAL_MS.first, REDIAL_MS.most, this.#event.attempts.length - 1)
       const hasTime = 2 * redialMs < this.#waitLeftMs(oneService)
-      this.#redialAt = hasTime ? performance.now() + redialMs : Infinity
+      this.#redialAt = hasTime ? this.#now + redialMs : Infinity
       return 0
     }
     return why === 'timeout'
-      ? this.#error('ROLLCALL_CALL_TIMEOUT', 'got no response in time')
+      ? this.#error(
+          'ROLLCALL_CALL_TIMEOUT',
+          `got no ${running?.status === undefined ? 'response' : 'whole response'} in time`,
+        )
       : this.#error('ROLLCALL_CALL_FAILED', 'failed')
   }
 
   /** The response is complete, or the call has ended with this error. Call it once. */
   end(error?: Error): void {
-    this.#next?.release()
-    this.#request.plan.deadline?.takeBack()
     const isObserved = error !== undefined || CHANNELS.attempt.hasSubscribers || CHANNELS.end.hasSubscribers
     // The usual end. Nobody would read the record of this attempt.
     if (!isObserved) {
@@ -366,59 +375,57 @@ export class Call {
     this.#publish('end')
   }
 
-  /** The instances of all attempts, including a running one. */
-  get #tried(): Instance[] {
-    const ended = this.#lazyEvent?.attempts.map(({ instance }) => instance) ?? []
-    return this.#running === undefined ? ended : [...ended, this.#running.instance]
+  /** The ids of the instances of all attempts, including a running one. */
+  get #tried(): readonly string[] {
+    const ended = this.#isFresh ? NONE : this.#event.attempts.map(({ instance }) => instance.id)
+    return this.#running === undefined ? ended : [...ended, this.#running.instance.id]
   }
 
-  #acquire(avoided = this.#isFresh ? undefined : this.#tried): ServicePick {
-    const { service, plan } = this.#request
-    return this.#context.registry.acquire(service as string, plan.requirement, plan.lookup, avoided)
+  #findUntried(): LookupHit | undefined {
+    const tried = this.#tried
+    const result = this.#selector.choose(this.#request.plan.lookup?.key, tried)
+    return result.ok && !tried.includes(result.service.id) ? result : undefined
   }
 
   /**
-   * Picks another instance for the next attempt, if there is one. That adds no load, so it is not a retry.
+   * Chooses another instance for a request that was not sent, if there is one. That adds no load, so it is not a retry.
    *
-   * @param avoided - default: all that were tried
+   * @param hasLostTime - it has waited in vain for a connection
    */
-  failOver(isBetter: (instance: Instance) => boolean = () => true, avoided = this.#tried): boolean {
-    if (this.#failovers === MAX_FAILOVERS || this.#leftMs === 0) return false
-    const pick = this.#acquire(avoided)
-    const { service } = pick
-    if (service === undefined || avoided.some(({ id }) => id === service.id) || !isBetter(service)) {
-      pick.release()
-      return false
-    }
+  failOver(hasLostTime: boolean): boolean {
+    const spareMs = hasLostTime ? this.#spareMs : 0
+    if (this.#failovers === MAX_FAILOVERS || this.#deadline + spareMs <= this.#now) return false
+    this.#next = this.#findUntried()
+    if (this.#next === undefined) return false
     this.#failovers++
-    this.#next = pick
+    this.#deadline += spareMs
+    this.#spareMs -= spareMs
     return true
   }
 
-  #isUntried({ service }: ServicePick): boolean {
-    if (service === undefined) return false
-    return this.#isFresh || !this.#tried.some(({ id }) => id === service.id)
-  }
-
   /** Returns the pause before a retry, if the limit, the deadline and the budget allow one. */
-  #takeRetry({ options: { retry } }: Running, askedMs = 0): number | undefined {
-    const pauseMs = Math.max(retry.afterMs, askedMs)
-    if (this.#retries >= retry.limit || pauseMs >= this.#leftMs) return undefined
-    if (!this.#context.budgetOf(this.#event.service).takeRetry(performance.now())) return undefined
+  #takeRetry({ options: { retry } }: Running, leastMs = 0): number | undefined {
+    if (this.#retries >= retry.limit) return undefined
+    const askedMs = Math.ceil(this.#askedUntil - this.#now)
+    const ownMs = Math.max(retry.afterMs, leastMs)
+    const pauseMs = askedMs > ownMs && this.#findUntried() === undefined ? askedMs : ownMs
+    if (pauseMs >= this.#leftMs || !this.#context.budgetOf(this.#event.service).takeRetry(this.#now))
+      return undefined
     this.#retries++
     return pauseMs
   }
 
   #endAttempt(why: AttemptEnd, error?: Error): void {
     if (this.#running === undefined) return
-    const { pick, instance, options, startedAt, turnAt, waitingSince, status, isExcused } = this.#running
+    const { pick, instance, options, startedAt, waitingSince, status, isExcused } = this.#running
     this.#running = undefined
-    const ms = performance.now() - startedAt
-    // A deadline of the caller says nothing about the instance. The source of a stream may have used up the time.
-    const hadItsTime = !this.#request.isStreamed && ms - (turnAt - startedAt) >= options.timeoutMs - 1
+    const now = this.#now
+    const ms = now - startedAt
+    // A deadline of the caller says nothing about the instance, unless that has had its whole time-out.
+    const hadItsTime = status !== undefined || now - waitingSince >= options.timeoutMs - 1
     const isCutShort = why === 'timeout' && this.#leftMs <= 1 && !hadItsTime
-    // The instance must have had most of the caller's time. An earlier attempt or a slow upload may have used it up.
-    const wasSilent = status === undefined && this.#isFresh && waitingSince - startedAt < ms / 2
+    // The instance must have had most of the caller's time. A wait, an earlier attempt or a slow upload may have used it up.
+    const wasSilent = status === undefined && this.#isFresh && waitingSince <= (this.#startedAt + now) / 2
     const isOverdue = isCutShort || error?.name === 'TimeoutError'
     if (wasSilent && (isOverdue || why === 'aborted')) pick.note(isOverdue ? 'overdue' : 'abandoned')
     if (why === 'answered') pick.report(outcomeOf(status))
@@ -430,7 +437,7 @@ export class Call {
   }
 
   #publish(name: keyof typeof CHANNELS): void {
-    if (CHANNELS[name].hasSubscribers) outsideWrapper(() => CHANNELS[name].publish(this.#event))
+    if (CHANNELS[name].hasSubscribers) CHANNELS[name].publish(this.#event)
   }
 
   #error(code: RollcallErrorCode, problem: string): CallError {

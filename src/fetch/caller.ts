@@ -1,20 +1,27 @@
 import { Readable } from 'node:stream'
-import { Agent, type Dispatcher } from 'undici'
+import type { Agent, Dispatcher } from 'undici'
 import { RollcallError } from '../base/errors.ts'
-import { printValue } from '../base/validation.ts'
+import type { Clock } from '../base/time/clock.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { ServiceRef } from '../registry/api/types.ts'
 import { GenerationCache } from '../registry/versions/generation-cache.ts'
-import { CallError } from './attempts.ts'
 import { Call, type CallContext, type CallRequest } from './call.ts'
-import { Exchange, isStream, type HttpRequest } from './exchange.ts'
+import {
+  Exchange,
+  isIterator,
+  isStream,
+  type CallHandler,
+  type ExchangeParts,
+  type HttpRequest,
+} from './exchange.ts'
 import { hostHandler } from './host-handler.ts'
 import { nonEmptyPath } from './links.ts'
 import type { OneService } from './one-service.ts'
 import type { CallPlan, ResolvedCallerOptions } from './options.ts'
 import { Pools } from './pools.ts'
 import { RetryBudget } from './retry-budget.ts'
-import { checkUndici } from './undici-api.ts'
+import { undici } from './undici-api.ts'
+import { isLong } from './upload.ts'
 import { internalsOf } from '../tracker/internals.ts'
 
 /** RFC 9110, section 9.2.2. */
@@ -29,30 +36,29 @@ const MAX_BUDGETS = 1_024
 
 /** Sends requests to services. Its calls share the connections and the retry budgets. */
 export class Caller {
+  readonly clock: Clock
   readonly #context: CallContext
-  readonly #pools: Pools
+  readonly #parts: ExchangeParts
   readonly #running = new Set<Exchange>()
   #agent: Agent | undefined
-  readonly #fetchInUse: () => unknown
-  /** The `fetch` and the number of pauses when the connections were opened. */
-  #fetch: unknown
+  /** The global `fetch` and the number of pauses when the connections were opened. */
+  #fetch: unknown = globalThis.fetch
   #pauses = 0
   #closing: Promise<void> | undefined
   #onIdle = (): void => undefined
 
-  /** @param fetch - the function that the calls pass, if that is not the global `fetch` */
-  constructor(registry: Registry, options: ResolvedCallerOptions, fetch?: unknown, oneService?: OneService) {
-    checkUndici()
-    this.#fetchInUse = () => fetch ?? globalThis.fetch
-    this.#fetch = this.#fetchInUse()
+  /** Throws `ROLLCALL_PACKAGE_ABSENT` or `ROLLCALL_PACKAGE_MISMATCH`. */
+  constructor(registry: Registry, options: ResolvedCallerOptions, oneService?: OneService) {
+    undici()
+    const clock = (this.clock = internalsOf(registry.tracker).clock)
     const budgets = new GenerationCache<string, RetryBudget>(MAX_BUDGETS)
     const budgetOf = (service: string): RetryBudget => {
       let budget = budgets.get(service)
       if (budget === undefined) budgets.set(service, (budget = new RetryBudget(options)))
       return budget
     }
-    this.#context = { registry, budgetOf, oneService }
-    this.#pools = new Pools(registry, options.pool)
+    this.#context = { registry, clock, budgetOf, oneService }
+    this.#parts = { pools: new Pools(registry, options.pool), clock, onEnd: this.#onEnd }
   }
 
   /** Starts a call. Never throws: the handler gets every error. */
@@ -60,14 +66,14 @@ export class Caller {
     service: ServiceRef,
     plan: CallPlan,
     request: HttpRequest,
-    handler: Dispatcher.DispatchHandler,
+    handler: CallHandler,
     findService?: CallRequest['findService'],
-  ): void {
+  ): Exchange {
     this.#renewConnections()
     const { method, headers, body } = request
     const path = nonEmptyPath(request.path)
     const isIdempotent = plan.idempotent ?? request.idempotent ?? isIdempotentMethod(method)
-    const isOnce = isReadOnce(body)
+    const isOnce = isStream(body) || isIterator(body)
     const replayedBytes = isOnce && isIdempotent ? lengthOfShortFetchBody(request) : undefined
     const isStreamed = isOnce && replayedBytes === undefined
     const isRepeatable = isIdempotent && !isStreamed
@@ -79,24 +85,20 @@ export class Caller {
       path,
       headers,
       isRepeatable,
-      isStreamed,
+      isUpload: isStreamed || isLong(body),
     })
-    const exchange = new Exchange(call, this.#pools, request, handler, this.#onEnd)
+    const exchange = new Exchange(call, this.#parts, request, handler)
     this.#running.add(exchange)
     if (this.#closing !== undefined || !this.#context.registry.lifecycle.allowsCalls)
       exchange.abort(new RollcallError('ROLLCALL_CLOSED', 'The registry or this caller is closed'))
-    else exchange.start(isIdempotent && (!isOnce || isStream(body)), replayedBytes)
+    else exchange.start(isIdempotent, replayedBytes)
+    return exchange
   }
 
-  /** Sends a request to a host that is not a service, for example after a redirect. Throws a `CallError` for a client of one service. */
+  /** Sends a request to a host that is not a service. It uses no global dispatcher, because that may be this one. */
   sendToHost(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
-    const name = this.#context.oneService?.definition.name
-    if (name !== undefined) {
-      const problem = `was redirected to ${printValue(String(request.origin))}, but a client sends only to its service. With redirect: 'manual', it returns the redirect`
-      throw new CallError('ROLLCALL_CALL_FAILED', name, problem, [])
-    }
     this.#renewConnections()
-    return (this.#agent ??= new Agent()).dispatch(request, hostHandler(handler))
+    return (this.#agent ??= new (undici().Agent)()).dispatch(request, hostHandler(handler))
   }
 
   /**
@@ -105,11 +107,11 @@ export class Caller {
    */
   #renewConnections(): void {
     const { pauses } = internalsOf(this.#context.registry.tracker).thaw
-    const fetch = this.#fetchInUse()
+    const { fetch } = globalThis
     if ((this.#fetch === fetch && this.#pauses === pauses) || this.#closing !== undefined) return
     this.#pauses = pauses
     this.#fetch = fetch
-    this.#pools.close()
+    this.#parts.pools.close()
     this.#agent?.close(() => undefined)
     this.#agent = undefined
   }
@@ -121,7 +123,7 @@ export class Caller {
       if (this.#running.size === 0) resolve()
       this.#context.oneService?.close()
     }).then(async () => {
-      this.#pools.close()
+      this.#parts.pools.close()
       if (this.#agent?.destroyed === false) await this.#agent.close()
     })
     return this.#closing
@@ -140,10 +142,6 @@ export class Caller {
     if (this.#running.size === 0) this.#onIdle()
   }
 }
-
-/** A stream, or a generator. */
-const isReadOnce = (body: unknown): boolean =>
-  typeof body === 'object' && body !== null && (Symbol.asyncIterator in body || 'next' in body)
 
 /** `fetch` turns every body into a generator. It sets the length only for a body that was in memory, such as a string. */
 function lengthOfShortFetchBody({ body, headers }: HttpRequest): number | undefined {

@@ -1,7 +1,8 @@
 import type { Socket } from 'node:net'
-import { Client, errors, type buildConnector, type Dispatcher, type Pool } from 'undici'
+import type { buildConnector, Client, Dispatcher, Pool } from 'undici'
 import { setImmediate } from '../base/timers.ts'
-import { outsideRequests, type Context } from '../base/context.ts'
+import { currentContext, outsideRequests, type Context } from '../base/context.ts'
+import { undici } from './undici-api.ts'
 
 /**
  * As a `servername`: the certificate must fit the address of the instance, whatever the `Host` header says. undici has no such
@@ -12,104 +13,111 @@ export const NAME_OF_ADDRESS = 'address.invalid'
 /** Errors which say that the other side has closed the connection. */
 const CLOSED: readonly unknown[] = ['UND_ERR_SOCKET', 'ECONNRESET', 'ECONNABORTED', 'EPIPE']
 
+/** RFC 9113 recommends that a server allows at least so many streams. */
+const STREAMS = 100
+
 /**
- * How an instance closed a connection on which it had sent something:
- * - `idle`: as any server may when it sees no request
- * - `abrupt`: over HTTP/2 without GOAWAY, with which a server announces that
+ * How an instance ended a request without a response:
+ * - `idle`: it closed a connection on which it had sent something, as any server may when it sees no request
+ * - `abrupt`: the same over HTTP/2 without GOAWAY, with which a server announces that
+ * - `refused`: HTTP/2 says that it has not processed the request (RFC 9113, section 8.7)
  */
-export type Close = 'idle' | 'abrupt'
+export type Close = 'idle' | 'abrupt' | 'refused'
 
 const closes = new WeakMap<Error, Close>()
 
 /** Undefined for any other error. */
-export function closeOf(error: Error): Close | undefined {
-  // undici 7 fails the request before the socket has the error. undici 8 sends it again by itself.
-  const isGoAway =
-    error instanceof errors.SocketError && error.message.endsWith('"GOAWAY" frame received with code 0')
-  return isGoAway ? 'idle' : closes.get(error)
+export function closeOf(error: NodeJS.ErrnoException): Close | undefined {
+  if (error.message.endsWith('NGHTTP2_REFUSED_STREAM')) return 'refused'
+  if (!error.message.endsWith('"GOAWAY" frame received with code 0')) return closes.get(error)
+  // At GOAWAY, undici 8 fails only the requests that were not accepted. undici 7 fails all, with the code of a socket error.
+  return error.code === 'UND_ERR_INFO' ? 'refused' : 'idle'
 }
 
-/** A request that may have to wait in its pool for a free connection. */
-export interface Queued {
-  /** It starts in this context, also after the wait. Tracers take the parent of its span from there. */
-  readonly context: Context
-  /** Called when a connection is free for it. Returns false if it is no longer wanted. */
-  readonly takeTurn: () => boolean
+/** Connections to one instance. */
+export interface Connections {
+  /** False: the request is taken, but a further one would have to wait. */
+  dispatch(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean
+  /** Closes them after their requests. */
+  close(): void
 }
 
-const queuedRequests = new WeakMap<object, Queued>()
-
-/** Returns the request to give to the pool. */
-export function asQueued<Request extends object>(request: Request, queued: Queued): Request {
-  const copy = { ...request }
-  queuedRequests.set(copy, queued)
-  return copy
+export interface PoolEvents {
+  /** After `dispatch` has returned false, there is room again. */
+  readonly drained: () => void
+  /** It has no connection and no request. */
+  readonly unused: () => void
 }
 
-/** The context of the request that a pool is given in this moment. */
-let dispatching: Context | undefined
-
-/** Sends a request whose bytes are written in this context. A mock of sockets finds the caller by it. */
-export function dispatchIn(context: Context, pool: Pool, ...args: Parameters<Dispatcher['dispatch']>): void {
-  dispatching = context
-  try {
-    pool.dispatch(...args)
-  } finally {
-    dispatching = undefined
-  }
-}
-
-/** Returns the option `factory` of a pool whose sockets are watched. */
-export function watchingFactory(pool: Pool.Options): NonNullable<Pool.Options['factory']> {
-  return (origin, given) => {
+/** Opens a pool of undici whose sockets are watched. Throws for invalid options. */
+export function openPool(
+  origin: string,
+  options: Pool.Options,
+  { drained, unused }: PoolEvents,
+): Connections {
+  // undici 7 sends one request at a time over HTTP/2 too, unless it may pipeline them. Without a limit, that does no harm.
+  const multiplexes = Boolean(options.connections) && options.pipelining === undefined
+  let isHttp2 = false
+  const factory: Pool.Options['factory'] = (url, given) => {
     const { connect } = given as { readonly connect: buildConnector.connector }
-    // That of the last request. Weak, because the connection outlives it.
-    let writer: WeakRef<Context> | undefined
-    const watching: buildConnector.connector = (to, connected) =>
+    const watching: buildConnector.connector = (to, connected) => {
+      const writer = [currentContext()]
       outsideRequests(() =>
         connect(to.servername === NAME_OF_ADDRESS ? { ...to, servername: '' } : to, (...result) => {
           if (result[0] === null) {
-            watch(result[1])
-            writeIn(() => writer?.deref(), result[1])
+            isHttp2 = watch(result[1], writer)
+            if (multiplexes) client.pipelining = isHttp2 ? STREAMS : 1
           }
           connected(...result)
         }),
       )
-    const options = { ...given, connect: watching }
-    const client = pool.factory?.(origin, options) ?? new Client(origin, options)
-    const dispatch = client.dispatch.bind(client)
-    client.dispatch = (request, handler) => {
-      const queued = queuedRequests.get(request)
-      // To abort it later would close the connection. With true, the pool goes on to its next request.
-      if (queued?.takeTurn() === false) return true
-      const waited = queued?.context
-      const context = waited ?? dispatching
-      writer = context && new WeakRef(context)
-      return waited?.runInAsyncScope(dispatch, undefined, request, handler) ?? dispatch(request, handler)
     }
+    const all = { ...given, connect: watching }
+    const client = (options.factory?.(url, all) ?? new (undici().Client)(url, all)) as Client
     return client
+  }
+  const pool = new (undici().Pool)(origin, { ...withH2c(options), factory })
+  const checkUse = (): void => {
+    if (pool.stats.connected + pool.stats.size === 0) unused()
+  }
+  pool.on('drain', drained).on('disconnect', checkUse).on('connectionError', checkUse)
+  return {
+    // A request that is not idempotent would wait for all others of its connection.
+    dispatch: (request, handler) =>
+      pool.dispatch(multiplexes && isHttp2 ? { ...request, idempotent: true } : request, handler),
+    close: () => pool.close(() => undefined),
   }
 }
 
-function watch(socket: Socket & { readonly alpnProtocol?: unknown }): void {
-  socket.on('error', (error: NodeJS.ErrnoException) => {
-    if (CLOSED.includes(error.code) && socket.bytesRead > 0)
-      closes.set(error, socket.alpnProtocol === 'h2' ? 'abrupt' : 'idle')
-  })
-  readBeforeFailing(socket)
-}
+/** The `Pool` of undici 7 does not pass the option `useH2c` on to its connections. */
+const withH2c = (options: Pool.Options & { readonly useH2c?: boolean }): Pool.Options =>
+  options.useH2c === true && typeof options.connect !== 'function'
+    ? { ...options, connect: { ...options.connect, useH2c: true } as never }
+    : options
 
-/** undici writes a request that had to wait in the context of the connection. */
-function writeIn(contextOf: () => Context | undefined, socket: Socket): void {
+/**
+ * Returns whether the socket speaks HTTP/2.
+ *
+ * @param writer - has the context of the call that opened it, until its first write. A mock of sockets finds the caller by that.
+ */
+function watch(socket: Socket & { readonly alpnProtocol?: unknown }, writer: Context[]): boolean {
+  const isHttp2 = socket.alpnProtocol === 'h2'
+  socket.on('error', (error: NodeJS.ErrnoException) => {
+    if (CLOSED.includes(error.code) && socket.bytesRead > 0) closes.set(error, isHttp2 ? 'abrupt' : 'idle')
+  })
+  // HTTP/2 writes without these methods.
+  if (isHttp2) writer.pop()
   for (const method of ['_write', '_writev'] as const) {
     const write = socket[method]?.bind(socket) as ((...args: unknown[]) => void) | undefined
     if (write === undefined) continue
     socket[method] = (...args: unknown[]): void => {
-      const context = contextOf()
+      args.push(afterReading(args.pop() as WriteCallback))
+      const context = writer.pop()
       if (context === undefined) write(...args)
       else context.runInAsyncScope(write, undefined, ...args)
     }
   }
+  return isHttp2
 }
 
 type WriteCallback = (error?: Error | null) => void
@@ -118,15 +126,9 @@ type WriteCallback = (error?: Error | null) => void
  * A server may answer an upload early, and close. The next write then fails, and Node destroys the socket with the answer
  * unread. So the error of a write waits until the event loop has polled the socket once.
  */
-function readBeforeFailing(socket: Socket): void {
-  const late =
-    (done: WriteCallback): WriteCallback =>
-    (error) => {
-      if (error) setImmediate(() => setImmediate(() => done(error)))
-      else done()
-    }
-  const write = socket._write.bind(socket)
-  const writev = socket._writev?.bind(socket)
-  socket._write = (chunk, encoding, done) => write(chunk, encoding, late(done))
-  if (writev !== undefined) socket._writev = (chunks, done) => writev(chunks, late(done))
-}
+const afterReading =
+  (done: WriteCallback): WriteCallback =>
+  (error) => {
+    if (error) setImmediate(() => setImmediate(() => done(error)))
+    else done()
+  }

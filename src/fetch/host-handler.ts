@@ -1,12 +1,12 @@
 import type { Dispatcher } from 'undici'
 import { rawHeadersOf } from './legacy-handler.ts'
-import { ACCEPTS_LEGACY } from './undici-api.ts'
+import { acceptsLegacy } from './undici-api.ts'
 
 type Handler = Dispatcher.DispatchHandler
 type StartArguments = Parameters<NonNullable<Handler['onResponseStart']>>
 
 /** Returns the handler that undici gets for a request to an ordinary host. */
-export const hostHandler = (caller: Handler): Handler => (ACCEPTS_LEGACY ? withRawHeaders(caller) : caller)
+export const hostHandler = (caller: Handler): Handler => (acceptsLegacy() ? withRawHeaders(caller) : caller)
 
 /** Early versions of undici 7 give no raw headers, and `fetch` reads only those. */
 const withRawHeaders = (caller: Handler): Handler =>

@@ -5,7 +5,7 @@ type Handler = Dispatcher.DispatchHandler
 type Controller = Dispatcher.DispatchController
 
 /** The handlers of undici up to version 7. The `fetch` of Node 20, 22 and 24 has them too. */
-export interface LegacyMethods {
+interface LegacyMethods {
   onConnect?(abort: (reason?: Error) => void): void
   onResponseStarted?(): void
   onHeaders?(status: number, rawHeaders: unknown, resume: () => void, statusText: string): boolean | undefined
@@ -30,41 +30,41 @@ export function rawHeadersOf(headers: Controller['rawHeaders'] | Headers): Buffe
 }
 
 /** Has the modern methods, and calls the old ones. */
-export class LegacyHandler implements Handler {
-  readonly legacy: LegacyMethods
+class LegacyHandler implements Handler {
+  readonly #legacy: LegacyMethods
   /** Undefined after the end. `fetch` keeps its `abort` until a full garbage collection, and that must not keep the call. */
   #controller: Controller | undefined
 
   constructor(legacy: LegacyMethods) {
-    this.legacy = legacy
+    this.#legacy = legacy
   }
 
   onRequestStart(controller: Controller): void {
     this.#controller = controller
-    this.legacy.onConnect?.((reason) => this.#controller?.abort(reason as Error))
+    this.#legacy.onConnect?.((reason) => this.#controller?.abort(reason as Error))
   }
 
   onResponseStart(controller: Controller, status: number, _: unknown, statusText = ''): void {
-    this.legacy.onResponseStarted?.()
+    this.#legacy.onResponseStarted?.()
     const resume = (): void => controller.resume()
-    if (this.legacy.onHeaders?.(status, rawHeadersOf(controller.rawHeaders), resume, statusText) === false)
+    if (this.#legacy.onHeaders?.(status, rawHeadersOf(controller.rawHeaders), resume, statusText) === false)
       controller.pause()
   }
 
   onRequestUpgrade(controller: Controller, status: number, _: unknown, socket: Duplex): void {
-    this.legacy.onUpgrade?.(status, rawHeadersOf(controller.rawHeaders), socket)
+    this.#legacy.onUpgrade?.(status, rawHeadersOf(controller.rawHeaders), socket)
   }
 
   onResponseData(controller: Controller, chunk: Buffer): void {
-    if (this.legacy.onData?.(chunk) === false) controller.pause()
+    if (this.#legacy.onData?.(chunk) === false) controller.pause()
   }
 
   onResponseEnd(controller: Controller): void {
     this.#controller = undefined
-    this.legacy.onComplete?.(rawHeadersOf(controller.rawTrailers))
+    this.#legacy.onComplete?.(rawHeadersOf(controller.rawTrailers))
   }
 
   onResponseError(_: Controller, error: Error): void {
-    this.legacy.onError?.(error)
+    this.#legacy.onError?.(error)
   }
 }

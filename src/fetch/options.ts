@@ -7,17 +7,19 @@ import type { Registry } from '../registry/registry.ts'
 import type { RetryOptions } from '../registry/api/types.ts'
 import { checkGiven, checkOptions, checkRegistry, flagFault, isRecord } from '../registry/api/check.ts'
 import { MAX_TIMER_MS } from '../base/validation.ts'
-import type { Deadline } from './waiting.ts'
 
 /** Options of one call, or defaults for all. The options of a lookup choose the instance. */
 export interface RequestOptions<Service = string> extends LookupOptions<Service> {
   /** The version requirement. Default: the major version of a definition, or any version for a name. */
   readonly requirement?: string | undefined
-  /** How long one attempt waits for the headers of the response, ms. Default: what the instance declares. */
+  /** How long one attempt waits for the headers of the response, or for an upload to make progress, ms. Default: what the instance declares. */
   readonly timeoutMs?: number | undefined
   /** `{ limit, afterMs }`: the number of retries, and the pause before each. Default: what the instance declares. */
   readonly retry?: RetryOptions | undefined
-  /** Limit for all attempts and pauses together, ms. Default: their sum, as the first instance declares them. */
+  /**
+   * Limit for the whole call, with its redirects and the body of its response, ms. Default: the sum of all attempts and pauses, as
+   * the first instance declares them, and no limit for the body.
+   */
   readonly deadlineMs?: number | undefined
   /** Whether the request may be sent twice. Default: true for GET, HEAD, OPTIONS, TRACE, PUT and DELETE. */
   readonly idempotent?: boolean | undefined
@@ -48,8 +50,8 @@ export interface FetchOptions extends RequestOptions, CallerOptions {
   /** `http://<name>.<domain>/` calls a service. Default: `rollcall` for a dispatcher, and none for `createFetch`. */
   readonly domain?: string | undefined
   /**
-   * Only for `createFetch` and `createClient`: the function that sends all calls. Set it if the client becomes the global
-   * `fetch`. Default: the global `fetch` at the time of each call.
+   * Only for `createFetch` and `createClient`: a `fetch` that sends all calls, and gets the option `dispatcher` for those of a
+   * service. Set it if the client becomes the global `fetch`. Default: none for a service, and the global `fetch` for other URLs.
    */
   readonly fetch?: typeof globalThis.fetch | undefined
 }
@@ -65,8 +67,8 @@ export interface CallPlan extends Pick<RequestOptions, (typeof CALL_FIELDS)[numb
   readonly lookup: LookupOptions | undefined
   /** That of `createClient`, without a slash at its end. */
   readonly basePath?: string
-  /** The running `deadlineMs` of a call of `createFetch`. */
-  readonly deadline?: Deadline
+  /** When `deadlineMs` ends, on the clock of the registry. Redirects share it. Default: it begins with the request. */
+  readonly deadlineAt?: number
 }
 
 export interface ResolvedCallerOptions {

@@ -1,29 +1,26 @@
-import { Pool } from 'undici'
+import type { Pool } from 'undici'
 import { RollcallError } from '../base/errors.ts'
+import { queueMicrotask } from '../base/timers.ts'
 import { endpointOf, httpOriginOf } from '../registry/definition/address.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'
-import { watchingFactory } from './connections.ts'
+import { openPool, type Connections } from './connections.ts'
+import { Slots } from './slots.ts'
 
 /**
- * What connections are for. Each use has its own pool.
+ * What connections are for. Each use has its own pool, and only the first has a limit.
  * - `shared`: usual requests
  * - `once`: requests that need a new connection
  * - `upgrade`: upgrades, which need HTTP/1.1
  */
 export type PoolUse = keyof typeof OPTIONS_OF_USE
 
-/** Connections to one instance. */
-export interface InstancePool {
-  readonly pool: Pool
+export interface InstancePool extends Connections {
   readonly origin: string
   /** The path of the instance's address. It comes before the path of each request. */
   readonly prefix: string
-  /** When a response last began or ended, and when a request last waited here for a whole time-out. Only for a limited pool. */
-  answeredAt: number
-  congestedAt: number
-  /** Whether a sent request has timed out since the last answer. A stall of this process makes `answeredAt` old, but does not set this. */
-  hasTimedOut: boolean
+  /** Whether it may speak HTTP/2, which can refuse a request that was sent. */
+  readonly mayRefuse: boolean
 }
 
 interface InstancePools {
@@ -32,7 +29,11 @@ interface InstancePools {
   readonly pools: Map<string, InstancePool>
 }
 
-const OPTIONS_OF_USE = { shared: {}, once: { pipelining: 0 }, upgrade: { allowH2: false } } as const
+const OPTIONS_OF_USE = {
+  shared: {},
+  once: { pipelining: 0, connections: null },
+  upgrade: { allowH2: false, useH2c: false, connections: null },
+} as const
 
 /**
  * A connection attempt ends before the default time-out of a call, so that there is time for another instance. The call has
@@ -48,15 +49,19 @@ export class Pools {
   readonly #registry: Registry
   readonly #options: Pool.Options
   readonly #byInstance = new Map<string, InstancePools>()
+  readonly #slots = new Map<string | undefined, Slots>()
 
   constructor(registry: Registry, options: Pool.Options) {
     this.#registry = registry
-    this.#options = { ...POOL_DEFAULTS, ...options, factory: watchingFactory(options) }
+    this.#options = { ...POOL_DEFAULTS, ...options }
   }
 
-  /** Whether a request may have to wait for a connection of another one. */
-  get isLimited(): boolean {
-    return Boolean(this.#options.connections)
+  /** Those of the shared pools with this server name. Undefined if their connections have no limit. */
+  slotsOf(servername: string | undefined): Slots | undefined {
+    if (!this.#options.connections) return undefined
+    if (!this.#slots.has(servername))
+      this.#slots.set(servername, new Slots((onChange) => this.#registry.lookups.follow(onChange)))
+    return this.#slots.get(servername)
   }
 
   /** Returns an error if the instance has no address for HTTP. Throws as undici's `Pool` for invalid options. */
@@ -72,41 +77,45 @@ export class Pools {
     const origin = endpoint && httpOriginOf(endpoint)
     if (endpoint === undefined || origin === undefined)
       return new RollcallError('ROLLCALL_INVALID_ADDRESS', 'the address must be host:port, or an HTTP URL')
-    const pool = new Pool(origin, { ...this.#options, ...OPTIONS_OF_USE[use] })
     const pools = this.#byInstance.get(id)?.pools ?? new Map<string, InstancePool>()
-    // No event says that a stale instance is gone. So a pool also ends with its last connection.
-    const retireIfUnused = (): void => {
-      const isUnused = pool.stats.connected + pool.stats.size === 0
-      if (!isUnused || this.#byInstance.get(id)?.pools.get(key)?.pool !== pool) return
-      if (pools.size === 1) this.#retire(id)
-      else if (pools.delete(key)) pool.close(() => undefined)
+    const slots = use === 'shared' ? this.slotsOf(servername) : undefined
+    const isCurrent = (): boolean => this.#byInstance.get(id)?.pools.get(key) === made
+    let isFull = false
+    const free = (): void => {
+      if (!isFull) return
+      isFull = false
+      // Within an event of undici, a request would be written in the async context of the one before.
+      queueMicrotask(() => slots?.freed(id))
     }
-    pool.on('disconnect', retireIfUnused).on('connectionError', retireIfUnused)
-    if (this.#byInstance.size === 0) this.#follow('on')
-    const made = {
-      pool,
+    const unused = (): void => {
+      // No event says that a stale instance is gone. So a pool also ends with its last connection.
+      if (!isCurrent()) return
+      if (pools.size === 1) this.#retire(id)
+      else if (pools.delete(key)) made.close()
+    }
+    const connections = openPool(
+      origin,
+      { ...this.#options, ...OPTIONS_OF_USE[use] },
+      { drained: free, unused },
+    )
+    const made: InstancePool = {
       origin,
       prefix: endpoint.path,
-      answeredAt: -Infinity,
-      congestedAt: -Infinity,
-      hasTimedOut: false,
+      mayRefuse: endpoint.scheme === 'https' || 'useH2c' in this.#options,
+      dispatch(request, handler) {
+        const hasRoom = connections.dispatch(request, handler)
+        isFull = !hasRoom && slots !== undefined
+        if (isFull) slots?.filled(id)
+        return hasRoom
+      },
+      close() {
+        connections.close()
+        free()
+      },
     }
+    if (this.#byInstance.size === 0) this.#follow('on')
     this.#byInstance.set(id, { address, pools: pools.set(key, made) })
     return made
-  }
-
-  /** Whether a request has waited for a whole time-out in a pool of this instance since that time. */
-  isCongested({ id }: Instance, since: number): boolean {
-    return [...(this.#byInstance.get(id)?.pools.values() ?? [])].some(
-      ({ congestedAt }) => congestedAt >= since,
-    )
-  }
-
-  /** Whether it has answered since a request last waited there for a whole time-out. */
-  hasRecovered({ id }: Instance): boolean {
-    return [...(this.#byInstance.get(id)?.pools.values() ?? [])].some(
-      ({ answeredAt, congestedAt }) => answeredAt > congestedAt,
-    )
   }
 
   /** Closes all connections after their requests. Later calls open new ones. */
@@ -117,8 +126,8 @@ export class Pools {
   readonly #onDown = ({ instance }: { readonly instance: Instance }): void => this.#retire(instance.id)
 
   /** A server that drains may wait until its connections are closed. */
-  readonly #onChanged = ({ instance }: { readonly instance: Instance }): void => {
-    if (instance.state === 'draining') this.#retire(instance.id)
+  readonly #onChanged = ({ instance: { id, state, address } }: { readonly instance: Instance }): void => {
+    if (state === 'draining' || this.#byInstance.get(id)?.address !== address) this.#retire(id)
   }
 
   /** Closes the connections to an instance after the requests that are under way. */
@@ -126,7 +135,7 @@ export class Pools {
     const known = this.#byInstance.get(id)
     if (known === undefined) return
     this.#byInstance.delete(id)
-    for (const { pool } of known.pools.values()) pool.close(() => undefined)
+    for (const pool of known.pools.values()) pool.close()
     if (this.#byInstance.size === 0) this.#follow('off')
   }
 

@@ -23,15 +23,14 @@ export const urlOf = (input: unknown): string =>
   typeof input === 'string' ? input : isRequest(input) ? input.url : String(input)
 
 /**
- * The options of `fetch` that say the same as a request. Those of `given` take precedence. A wrapper of `fetch` that got the
- * request itself might build it again, and lose the dispatcher.
+ * The options of `fetch` that say the same as a request. Those of `given` take precedence.
  *
- * @param fetch - the function that will get them
+ * @param fetch - the option `fetch`
  */
 export async function initOf(
   request: Request,
   given: RequestInit = {},
-  fetch: unknown = globalThis.fetch,
+  fetch?: unknown,
 ): Promise<RequestInit> {
   const init: Record<string, unknown> = isRequest(given) ? {} : { ...given }
   for (const field of FIELDS) if (init[field] === undefined) init[field] = Reflect.get(request, field)

@@ -1,4 +1,6 @@
+import { Blob } from 'node:buffer'
 import { toError } from '../base/errors.ts'
+import { isBlob, isBytes } from '../base/realms.ts'
 
 /** The call that sends an upload. */
 export interface UploadOwner {
@@ -9,8 +11,53 @@ export interface UploadOwner {
 
 type Chunk = Promise<IteratorResult<unknown>>
 
-/** So much of a stream is kept to send it again. It is what Node writes to a socket before it waits. */
-const MAX_KEPT_BYTES = 65_536
+/**
+ * What Node writes to a socket before it waits. A longer body is sent in parts of this size, because only then is its progress
+ * visible. So much of a stream is kept to send it again.
+ */
+const PART_BYTES = 65_536
+
+/** Whether a body that is no stream needs several parts. */
+export const isLong = (body: unknown): body is string | Uint8Array | Blob =>
+  (typeof body === 'string' || isBytes(body) ? body.length : isBlob(body) ? body.size : 0) > PART_BYTES
+
+function* partsOf(chunk: unknown): Iterable<unknown> {
+  const bytes = typeof chunk === 'string' ? Buffer.from(chunk) : (chunk as Uint8Array)
+  if (!(bytes.length > PART_BYTES)) yield bytes
+  else for (let at = 0; at < bytes.length; at += PART_BYTES) yield bytes.subarray(at, at + PART_BYTES)
+}
+
+/** A long body that can be sent again. As a blob, it tells undici its length. */
+export class LongBody extends Blob {
+  readonly #chunks: () => AsyncIterable<unknown> | Iterable<unknown>
+  readonly #owner: UploadOwner
+
+  constructor(body: string | Uint8Array | Blob, owner: UploadOwner) {
+    super([], { type: isBlob(body) ? body.type : '' })
+    Object.defineProperty(this, 'size', { value: isBlob(body) ? body.size : Buffer.byteLength(body) })
+    this.#chunks = () => (isBlob(body) ? body.stream() : [body])
+    this.#owner = owner
+  }
+
+  override stream(): never {
+    return this.#parts() as never
+  }
+
+  async *#parts(): AsyncIterable<unknown> {
+    try {
+      for await (const chunk of this.#chunks()) {
+        for (const part of partsOf(chunk)) {
+          this.#owner.waitsFor('instance')
+          yield part
+        }
+      }
+    } catch (error) {
+      // A blob may stand for a file.
+      this.#owner.abort(toError(error))
+      throw error
+    }
+  }
+}
 
 /** A body that is a stream. It is read only when there is a connection. */
 export class Upload {
@@ -24,18 +71,18 @@ export class Upload {
   #turn = 0
   #isReading = false
 
-  constructor(body: AsyncIterable<unknown>, owner: UploadOwner, keepsStart: boolean) {
+  constructor(body: AsyncIterable<unknown>, owner: UploadOwner) {
     this.#body = body
     this.#owner = owner
-    this.#kept = keepsStart ? [] : undefined
   }
 
   get canRestart(): boolean {
-    return this.#kept !== undefined
+    return this.#source === undefined || this.#kept !== undefined
   }
 
   /** Returns the body from its start. A further call needs `canRestart`. */
-  read(): AsyncIterable<unknown> {
+  read(keepsStart: boolean): AsyncIterable<unknown> {
+    if (this.#source === undefined) this.#kept = keepsStart ? [] : undefined
     this.#isReading = false
     return this.#chunks(++this.#turn, [...(this.#kept ?? [])])
   }
@@ -53,9 +100,14 @@ export class Upload {
         this.#owner.waitsFor('source')
         const chunk = await (earlier.shift() ?? this.#next())
         if (turn !== this.#turn) return
-        this.#owner.waitsFor('instance')
-        if (chunk.done === true) return
-        yield chunk.value
+        if (chunk.done === true) {
+          this.#owner.waitsFor('instance')
+          return
+        }
+        for (const part of partsOf(chunk.value)) {
+          this.#owner.waitsFor('instance')
+          yield part
+        }
       }
     } catch (error) {
       this.#owner.abort(toError(error))
@@ -75,7 +127,7 @@ export class Upload {
       if (chunk.done === true) return chunk
       // The source may use its buffer again.
       const value = Buffer.from(chunk.value as Uint8Array)
-      if ((this.#keptBytes += value.length) > MAX_KEPT_BYTES) this.#kept = undefined
+      if ((this.#keptBytes += value.length) > PART_BYTES) this.#kept = undefined
       return { value }
     })
     this.#kept.push(copy)

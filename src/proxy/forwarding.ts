@@ -6,7 +6,7 @@ import { performance } from '../base/timers.ts'
 import { ERROR_CODES, RollcallError, type RollcallErrorCode } from '../base/errors.ts'
 import { CallError } from '../fetch/attempts.ts'
 import type { Caller } from '../fetch/caller.ts'
-import type { Exchange } from '../fetch/exchange.ts'
+import type { CallHandler, Exchange } from '../fetch/exchange.ts'
 import type { CallPlan } from '../fetch/options.ts'
 import { hasBody } from '../http/requests/body.ts'
 import { HttpError, problem, problemFromError } from '../http/responses/problem.ts'
@@ -45,7 +45,8 @@ const STATUSES: Partial<Record<RollcallErrorCode, number>> = {
 const NO_BYTES = Buffer.alloc(0)
 
 /** One request on its way to an instance, and its response on the way back. */
-export class Forwarding implements Dispatcher.DispatchHandler {
+export class Forwarding implements CallHandler {
+  readonly takesLongBodies = true
   readonly request: IncomingMessage
   readonly startedAt = performance.now()
   /** Undefined if the request is invalid, or no route matches. */

@@ -4,7 +4,7 @@ import { isIPv6, type AddressInfo, type Socket } from 'node:net'
 import { performance } from '../base/timers.ts'
 import { RollcallError } from '../base/errors.ts'
 import { Caller } from '../fetch/caller.ts'
-import { checkUndici } from '../fetch/undici-api.ts'
+import { undici } from '../fetch/undici-api.ts'
 import { hasBody } from '../http/requests/body.ts'
 import { checkGiven, checkOptions, checkRegistry } from '../registry/api/check.ts'
 import { numberFault } from '../registry/definition/validation.ts'
@@ -85,7 +85,7 @@ export async function serveProxy(registry: Registry, options: ProxyOptions): Pro
   checkRegistry(registry)
   const resolved = resolveProxyOptions(options)
   // Before it listens.
-  checkUndici()
+  undici()
   const table = new RouteTable(registry, options.routes)
   const { host, port, headersTimeoutMs, requestTimeoutMs } = resolved
   const headersTimeout = Math.min(headersTimeoutMs, requestTimeoutMs)

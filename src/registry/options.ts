@@ -16,10 +16,7 @@ import type { PrereleasePolicy, StalePolicy } from './api/lookups.ts'
 /** Options of the registry itself. */
 export interface RegistryBehaviour {
   /**
-   * Receives a warning with advice for each problem, and an info line when a service appears or disappears. `console`
-   * and pino fit. Default: no log.
-   *
-   * A problem that goes on is logged again after 1 min, 10 min, and then each hour.
+   * Receives the log. `createRegistry` gives it its default.
    */
   readonly logger?: Logger | undefined
   /**

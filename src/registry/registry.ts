@@ -25,6 +25,7 @@ import type { Dependent } from './lifecycle/dependents.ts'
 import type { Lifecycle } from './lifecycle/lifecycle.ts'
 import type { ShutdownOptions } from './lifecycle/options.ts'
 import type { CachedResolver, CachedResolverOptions } from './lookup/cached-resolver.ts'
+import type { Lookups } from './lookup/lookups.ts'
 import type {
   Explanation,
   FilterOptions,
@@ -92,6 +93,11 @@ export class Registry extends Emitter<RegistryEvents> {
   /** @internal */
   get lifecycle(): Lifecycle {
     return this.#parts.lifecycle
+  }
+
+  /** @internal */
+  get lookups(): Pick<Lookups, 'selectorOfCalls' | 'follow'> {
+    return this.#parts.lookups
   }
 
   /** Counts the changes that this node has applied. Log lines and the records of `history` have the same numbers. */

@@ -1,12 +1,10 @@
 import { RollcallError, toError } from '../base/errors.ts'
-import type { ServiceFetch, ServiceRequestInit } from '../fetch/fetch.ts'
-import { CALLER_FIELDS, REQUEST_FIELDS, resolveFetchOptions } from '../fetch/options.ts'
+import { createServiceFetch, type ServiceRequestInit } from '../fetch/fetch.ts'
+import { CALLER_FIELDS, REQUEST_FIELDS } from '../fetch/options.ts'
 import type { CallerOptions, FetchOptions, RequestOptions } from '../fetch/options.ts'
 import { initOf, isRequest, urlOf } from '../fetch/request-fields.ts'
 import { ServiceOrigins } from '../fetch/service-origins.ts'
-import { loadPackage } from '../optional-packages/load-package.ts'
-import undici from '../optional-packages/undici.cjs'
-import { argumentError, checkGiven, checkOptions, flagFault, isRecord } from '../registry/api/check.ts'
+import { argumentError, checkGiven, checkOptions, flagFault } from '../registry/api/check.ts'
 import type { ServiceDefinition, ServiceSpec } from '../registry/api/types.ts'
 import { defineService } from '../registry/definition/definition.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -91,23 +89,12 @@ export function createClient(
   )
   const defaultHeaders = headers === undefined ? undefined : readHeaders(headers)
   const one = { service, matchFunction, maxWaiting, basePath: basePath.replace(/\/$/, '') }
-  resolveFetchOptions(registry, defaults, ['fetch'])
-  // The code that sends cannot load without undici, and a program that only serves need not have it. So it is imported here,
-  // after this check, which makes the program fail at its start and not at its first call.
-  loadPackage('undici', 7, undici.attempt)
-  let fetch: ServiceFetch | undefined
-  const loading = import('../fetch/fetch.ts').then(
-    ({ createServiceFetch }) => (fetch = createServiceFetch(registry, defaults, one)),
-  )
-  // Each call rejects with this error, so it must not also be an unhandled rejection.
-  loading.catch(() => undefined)
+  const fetch = createServiceFetch(registry, defaults, one)
   const url = new ServiceOrigins().originOf(service)
 
   function send(path: string, given: RequestInit | undefined): Promise<Response> {
     const init = defaultHeaders === undefined ? given : withHeaders(defaultHeaders, given)
-    if (fetch !== undefined) return fetch(service, path, init as never)
-    const copy = copyOf(init)
-    return loading.then((loaded) => loaded(service, path, copy as never))
+    return fetch(service, path, init as never)
   }
 
   function client(input: string | URL | Request, init?: ServiceRequestInit): Promise<Response> {
@@ -122,11 +109,7 @@ export function createClient(
     }
   }
 
-  const close = (): Promise<void> =>
-    loading.then(
-      (loaded) => loaded.close(),
-      () => undefined,
-    )
+  const close = (): Promise<void> => fetch.close()
   return Object.assign(client, { url, close, [Symbol.asyncDispose]: close }) as ServiceClient &
     AsyncDisposable
 }
@@ -148,30 +131,6 @@ const withHeaders = (
   ...init,
   headers: { ...defaults, ...(init?.headers && Object.fromEntries(new Headers(init.headers))) },
 })
-
-/** `fetch` reads its options at once, so a program may change them for its next call. */
-function copyOf(init: RequestInit | undefined): RequestInit | undefined {
-  if (!isRecord(init) || isRequest(init)) return init
-  const { headers, body } = init as RequestInit
-  return {
-    ...init,
-    ...(headers && { headers: Object.fromEntries(new Headers(headers)) }),
-    ...(body && { body: copyOfBody(body) }),
-  }
-}
-
-/** Texts and blobs cannot change, and a stream is read only once. */
-function copyOfBody(body: NonNullable<RequestInit['body']>): NonNullable<RequestInit['body']> {
-  if (ArrayBuffer.isView(body)) return new Uint8Array(body.buffer, body.byteOffset, body.byteLength).slice()
-  const kind: unknown = Reflect.get(Object(body) as object, Symbol.toStringTag)
-  if (kind === 'ArrayBuffer') return (body as ArrayBuffer).slice(0)
-  if (kind === 'URLSearchParams') return new URLSearchParams(body as URLSearchParams)
-  if (kind !== 'FormData') return body
-  // Its own class, because the `fetch` of undici does not know that of Node.
-  const copy = new (body.constructor as typeof FormData)()
-  for (const [name, value] of body as FormData) copy.append(name, value)
-  return copy
-}
 
 /** Throws `ROLLCALL_INVALID_ARGUMENT` for a URL that leads elsewhere. */
 function pathBelow(origin: string, text: string): string {

@@ -7,9 +7,10 @@ import { buffer, text } from 'node:stream/consumers'
 import * as undici from 'undici'
 import { createFetch, dispatcher } from '../../src/fetch/index.ts'
 import { serveProxy } from '../../src/proxy/index.ts'
+import { systemClock } from '../../src/base/time/system.ts'
 import { observer } from '../cluster/scripted.ts'
 
-const { registry } = await observer()
+const { registry } = await observer({ clock: systemClock })
 let busyAnswers = 0
 const server = createServer((request, response) => {
   if (request.url === '/busy-once') response.writeHead(busyAnswers++ === 0 ? 503 : 200).end('answer')

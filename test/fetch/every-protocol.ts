@@ -12,14 +12,18 @@ import { gzipSync } from 'node:zlib'
 import * as undici from 'undici'
 import { createFetch, dispatcher } from '../../src/fetch/index.ts'
 import { serveProxy } from '../../src/proxy/index.ts'
+import { systemClock } from '../../src/base/time/system.ts'
 import { observer } from '../cluster/scripted.ts'
 
 const [protocol, folder = ''] = process.argv.slice(2)
 const tls = { key: readFileSync(join(folder, 'key.pem')), cert: readFileSync(join(folder, 'cert.pem')) }
 const scheme = protocol === 'HTTP/1.1' ? 'http' : 'https'
 const sockets = new Set<Socket>()
+const used = new Set<unknown>()
 let closesNext = false
 let hasLeft = false
+
+const isClosing = () => closesNext
 
 function closeAll(): void {
   for (const socket of sockets) socket.destroy()
@@ -27,7 +31,10 @@ function closeAll(): void {
 
 function answer(request: http.IncomingMessage, response: http.ServerResponse): void {
   const { url, headers, httpVersion } = request
-  if (closesNext || url === '/api/crashes') {
+  const connection = request instanceof http2.Http2ServerRequest ? request.stream.session : request.socket
+  const isReused = used.has(connection)
+  used.add(connection)
+  if ((closesNext && isReused) || url === '/api/crashes') {
     closesNext = false
     // The settings of HTTP/2 leave first.
     setTimeout(closeAll, 20)
@@ -59,7 +66,7 @@ server.on('upgrade', (_, socket: Socket) =>
 await once(server.listen(0, '127.0.0.1'), 'listening')
 const origin = `${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`
 
-const { registry } = await observer({ outlierErrors: 1 })
+const { registry } = await observer({ clock: systemClock, outlierErrors: 1, outlierBackoffMs: 60_000 })
 registry.register({ name: 'Web', version: '1.0.0', address: `${origin}/api`, timeoutMs: 60_000 })
 const pool = { allowH2: true, connect: { ca: tls.cert } }
 const servername = 'web.internal'
@@ -81,11 +88,11 @@ async function resultsOf(send: (path: string, init?: RequestInit) => Promise<Rep
     notModified: (await send('/cached')).status,
     early: await (await send('/refuses', { method: 'POST', body: large })).text(),
   }
-  await (await send('/who')).text()
-  // The connection is free again after one turn of the event loop.
-  await new Promise(setImmediate)
-  closesNext = true
-  return { ...results, resent: await (await send('/echo', { method: 'PUT', body: 'again' })).text() }
+  let resent
+  // Until one gets a connection that has served before.
+  for (closesNext = true; isClosing();)
+    resent = await (await send('/echo', { method: 'PUT', body: 'again' })).text()
+  return { ...results, resent }
 }
 
 const throughProxy = (lines: string): Promise<string> => {

@@ -4,6 +4,7 @@ import type { AddressInfo, Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { onTestFinished } from 'vitest'
 import type { RegistrationHandle, Registry, ServiceSpec } from '../../src/index.ts'
+import { systemClock } from '../../src/base/time/system.ts'
 import { observer } from '../cluster/scripted.ts'
 
 export type Answer = (request: IncomingMessage, response: ServerResponse) => unknown
@@ -23,9 +24,14 @@ export const LONG_MS = 600_000
 /** Nothing can listen there without root. */
 export const REFUSING = '127.0.0.1:1'
 
-/** A registry without a network. Its clock stands still, so an outlier stays one. */
+/** A registry without a network, on the real time. An outlier stays one. */
 export async function localRegistry(options: Parameters<typeof observer>[0] = {}): Promise<Registry> {
-  const { registry } = await observer(options)
+  const { registry } = await observer({
+    clock: systemClock,
+    outlierBackoffMs: LONG_MS,
+    maxOutlierBackoffMs: LONG_MS,
+    ...options,
+  })
   onTestFinished(() => registry.close())
   return registry
 }

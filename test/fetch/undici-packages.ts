@@ -22,6 +22,7 @@ export async function runWith(
     format: 'esm',
     platform: 'node',
     packages: 'external',
+    banner: { js: "const require = (await import('node:module')).createRequire(import.meta.url)" },
   })
   // `execPath` may be another version of Node.
   const { stdout } = await promisify(execFile)(process.argv[0]!, [outfile, ...args], { timeout: 60_000 })

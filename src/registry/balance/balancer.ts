@@ -17,8 +17,10 @@ export interface Balancer {
   /**
    * Returns an index into `hits`, which is never empty. A balancer can cache what it derived from this list, until it
    * gets another one. `key` is '' unless the balance is `hash`. Allocates nothing for a list that it knows.
+   *
+   * @param avoided - ids. Only for `hash`, whose next turn would choose the same instance again
    */
-  pick(hits: Hits, key: string): number
+  pick(hits: Hits, key: string, avoided?: readonly string[]): number
   /** Follows a change within a list. A balancer ignores lists that it does not know. */
   edited?(...edit: Parameters<Edited>): void
 }

@@ -136,6 +136,11 @@ export class CallShares {
     return true
   }
 
+  /** The ids of the instances with a reduced share. Undefined if there are none. */
+  reducedOf(name: string): ReadonlySet<string> | undefined {
+    return this.#ifReducing(name)?.reduced
+  }
+
   forget(record: CallRecord): void {
     this.#setShare(record, 1)
   }

@@ -29,7 +29,7 @@ export class Rendezvous implements Balancer {
   /** 1 / weight. -ln h / weight is smallest where -weight / ln h is largest. */
   #costs: number[] = []
 
-  pick(hits: Hits, key: string): number {
+  pick(hits: Hits, key: string, avoided?: readonly string[]): number {
     if (hits !== this.#hits) this.#take(hits)
     const first = this.#first
     const second = this.#second
@@ -45,6 +45,7 @@ export class Rendezvous implements Balancer {
       if ((1 - draw) * cost > least) continue
       const paid = -Math.log(draw) * cost
       if (paid < least || (paid === least && isBefore(hits.at(at), hits.at(best)))) {
+        if (avoided?.includes(hits.at(at)?.service.id ?? '') === true) continue
         least = paid
         best = at
       }

@@ -60,12 +60,12 @@ export class Shifted {
     return section === undefined ? this.pick(key) : section.hits.at(section.balancer.pick(section.hits, key))
   }
 
-  pick(key: string): LookupHit | undefined {
+  pick(key: string, avoided?: readonly string[]): LookupHit | undefined {
     let point = this.#isHashed ? hashText(key, SEED) / 2 ** 32 : (this.#point[0] ?? 0) + GOLDEN_STEP
     if (point >= 1) point -= 1
     this.#point[0] = point
     for (const section of this.#sections)
-      if (point < section.upTo) return section.hits.at(section.balancer.pick(section.hits, key))
+      if (point < section.upTo) return section.hits.at(section.balancer.pick(section.hits, key, avoided))
     return undefined
   }
 }

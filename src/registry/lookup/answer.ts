@@ -1,4 +1,4 @@
-import type { LookupError, LookupMiss } from '../api/lookups.ts'
+import type { LookupError, LookupHit, LookupMiss } from '../api/lookups.ts'
 import type { Instance } from '../api/types.ts'
 import type { Edited, SharedHits } from '../balance/balancer.ts'
 import type { Outliers } from '../balance/call-tracker.ts'
@@ -27,6 +27,7 @@ export class Answer {
   #stale: Choice | undefined
   #staleUntil = Infinity
   #instances: readonly Instance[] | undefined
+  #hitsById: ReadonlyMap<string, LookupHit> | undefined
 
   /** @param calls - with it, the answer is narrowed down to the instances that get calls. Without, it has all that match. */
   constructor(query: Query, index: ServiceIndex, calls?: Outliers) {
@@ -51,7 +52,7 @@ export class Answer {
     if (edits === undefined || this.#matching?.edit(edits, edited) !== true)
       this.#matching = new Choice(this.#rules, this.#slots)
     this.#findStale(this.#matching.parts.length === 0 && this.query.stale === 'keep-last')
-    this.#instances = undefined
+    this.#instances = this.#hitsById = undefined
     return true
   }
 
@@ -65,6 +66,13 @@ export class Answer {
     if (this.#instances !== undefined) return this.#instances
     const [first = [], ...others] = this.parts.map(({ items }) => items.map(({ service }) => service))
     return (this.#instances = Object.freeze(others.reduce((all, part) => all.concat(part), first)))
+  }
+
+  /** The same as results of a lookup. */
+  get hitsById(): ReadonlyMap<string, LookupHit> {
+    return (this.#hitsById ??= new Map(
+      this.parts.flatMap(({ items }) => items.map((hit) => [hit.service.id, hit] as const)),
+    ))
   }
 
   /** The groups of the instances on nodes that are up. */

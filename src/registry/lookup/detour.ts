@@ -29,18 +29,22 @@ export class Detour {
     this.#shifted = new Shifted(query.balance, random, calls)
   }
 
-  /** Returns a reduced or paused instance only if no other one matches. */
-  pick(instead: LookupHit, reduced: ReadonlySet<string>, key: string): LookupHit | undefined {
+  /** It has reduced or paused instances only if no other one matches. */
+  answerWithout(reduced: ReadonlySet<string>): Answer {
     if (this.#answer === undefined || reduced !== this.#reduced) {
       const isOutlier = (id: string): boolean => reduced.has(id) || this.#calls.paused.isOutlier(id)
       this.#answer = new Answer(this.#query, this.#index, { outliers: reduced.size, isOutlier })
       this.#reduced = reduced
     }
-    const hasChanged = this.#answer.refresh(this.#edited)
-    const { parts } = this.#answer
+    if (this.#answer.refresh(this.#edited) && this.#answer.parts.length > 1)
+      this.#shifted.over(this.#answer.parts)
+    return this.#answer
+  }
+
+  pick(instead: LookupHit, reduced: ReadonlySet<string>, key: string): LookupHit | undefined {
+    const { parts } = this.answerWithout(reduced)
     // The percentages of a lever `shift` stay as they are.
-    if (parts.length > 1)
-      return (hasChanged ? this.#shifted.over(parts) : this.#shifted).pickBeside(instead, key)
+    if (parts.length > 1) return this.#shifted.pickBeside(instead, key)
     const hits = parts[0]?.items
     return hits?.at(this.#balancer.pick(hits, key))
   }

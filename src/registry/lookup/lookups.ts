@@ -19,6 +19,7 @@ import { newLookupCounts, type LookupCounts } from './lookup-counts.ts'
 import { MissReasons } from './miss-reasons.ts'
 import { checkName, FILTER_FIELDS, nameOf, PRESENT_FIELDS, readQuery, type QueryContext } from './query.ts'
 import { ResolverCounts } from './resolver-counts.ts'
+import type { CallSelector } from './selector.ts'
 import { SelectorPool } from './selector-pool.ts'
 import { serviceList } from './service-list.ts'
 import { Waiters } from './waiters.ts'
@@ -58,6 +59,7 @@ export class Lookups implements Observer {
   readonly #waiters: Waiters
   readonly #resolverCounts = new ResolverCounts()
   readonly #missReasons: MissReasons
+  readonly #followers = new Set<() => void>()
 
   constructor(parts: LookupsParts) {
     const { tracker, index, clock, random, queries, calls } = parts
@@ -97,6 +99,17 @@ export class Lookups implements Observer {
     tried?: readonly Pick<Instance, 'id'>[],
   ): ServicePick<S> {
     return this.#pool.acquire(service, requirement, options, tried) as ServicePick<S>
+  }
+
+  /** The same object for the same lookup, as a rule. */
+  selectorOfCalls(service: ServiceRef, requirement?: string, options?: LookupOptions): CallSelector {
+    return this.#pool.ofCalls(service, requirement, options)
+  }
+
+  /** Calls back whenever a lookup may choose other instances than before. Returns a function that ends this. */
+  follow(onChange: () => void): () => void {
+    this.#followers.add(onChange)
+    return () => void this.#followers.delete(onChange)
   }
 
   select<S extends ServiceRef>(
@@ -186,6 +199,7 @@ export class Lookups implements Observer {
     }
     this.#pool.forget(steps)
     this.#waiters.wake(steps)
+    for (const onChange of this.#followers) onChange()
   }
 
   rejectWaiters(reason: RollcallError): void {

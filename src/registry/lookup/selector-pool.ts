@@ -87,6 +87,15 @@ export class SelectorPool {
     return this.#get(service, requirement, options).all()
   }
 
+  /** Throws as `readQuery`. */
+  ofCalls(
+    service: ServiceRef,
+    requirement: string | undefined,
+    options: LookupOptions | undefined,
+  ): Selector {
+    return this.#get(service, requirement, options).ofCalls
+  }
+
   /** The same object for the same lookup, while the service has instances. Throws as `readQuery`. */
   queryOf(service: ServiceRef, requirement: string | undefined, options: LookupOptions | undefined): Query {
     return this.#get(service, requirement, options).query

@@ -17,6 +17,14 @@ import { Detour } from './detour.ts'
 import { lowestVersionOf } from './groups.ts'
 import { compareVersions } from '../versions/version.ts'
 
+/** From so many instances on, a retry does not pass over all of them. */
+const MANY = 32
+/** A balancer may choose a tried instance several times. */
+const SPARE_TURNS = 8
+
+/** What the clients of rollcall use in place of `acquire`, because a call may have to wait for its instance. */
+export type CallSelector = Pick<Selector, 'query' | 'choose' | 'pickOf' | 'takers'>
+
 /** See `ServiceSelector`. It balances between the instances of an `Answer`. */
 export class Selector implements ServiceSelector {
   readonly query: Query
@@ -31,10 +39,12 @@ export class Selector implements ServiceSelector {
   #shifted: Shifted | undefined
   /** Retries have their own turns. Otherwise the instance after a broken one would be skipped each time. */
   #retryBalancer: Balancer | undefined
+  /** The same for `#nextOfMany`. It stays with one list, and so keeps what it has derived from it. */
+  #manyBalancer: Balancer | undefined
   /** Where each moved hash key goes, by the instances that it avoids. Finding that costs a pass over the service. */
   #moved: WeakMap<object, { readonly edition: number; readonly hit: LookupHit | undefined }> | undefined
   /** Takes the calls that instances with a reduced share do not get. */
-  #detour: Detour | undefined
+  #lazyDetour: Detour | undefined
   /** Chooses for `acquire`, if that has other rules than `next`. */
   #ofCalls: Selector | undefined
   /** The answer of `all`. */
@@ -91,38 +101,85 @@ export class Selector implements ServiceSelector {
     const { shares } = this.#calls
     const reduced = shares.divert(hit.service, key)
     if (reduced === undefined) return hit
-    this.#detour ??= new Detour(this.query, this.#index, this.#random, this.#calls)
     const other = this.#detour.pick(hit, reduced, key ?? '')
     return other !== undefined && shares.takes(other.service) ? other : hit
   }
 
+  /** The selector that chooses for calls. */
+  get ofCalls(): Selector {
+    if (this.query.ofCalls === undefined) return this
+    return (this.#ofCalls ??= new Selector(
+      forCalls(this.query),
+      this.#index,
+      this.#random,
+      this.#calls,
+      this.#counts,
+      this.#isBehind,
+    ))
+  }
+
   acquire(key: string | undefined = this.query.key, tried?: readonly Pick<Instance, 'id'>[]): ServicePick {
-    if (this.query.ofCalls !== undefined) {
-      this.#ofCalls ??= new Selector(
-        forCalls(this.query),
-        this.#index,
-        this.#random,
-        this.#calls,
-        this.#counts,
-        this.#isBehind,
-      )
-      return this.#ofCalls.acquire(key, tried)
-    }
-    const result = (tried === undefined ? undefined : this.#nextUntried(key, tried)) ?? this.next(key)
+    if (tried !== undefined && !isListOfRecords(tried))
+      throw argumentError('The argument tried', tried, 'must be a list of instances')
+    const { ofCalls } = this
+    return ofCalls.pickOf(
+      ofCalls.choose(
+        key,
+        tried?.map(({ id }) => id),
+      ),
+      key,
+    )
+  }
+
+  /** The first half of `acquire`. It counts no call as in flight, so its result may stay unused. */
+  choose(key: string | undefined, tried?: readonly string[]): LookupResult {
+    return (
+      (tried === undefined || tried.length === 0 ? undefined : this.#nextUntried(key, tried)) ??
+      this.next(key)
+    )
+  }
+
+  /** The second half of `acquire`. */
+  pickOf(result: LookupResult, key: string | undefined): ServicePick {
     return new AcquiredPick(result, this.#index.revisionOf(this.query.name), this.#calls, this, key)
   }
 
-  /** Undefined if no other instance matches. Cost: one pass over the service. */
-  #nextUntried(key: string | undefined, tried: readonly Pick<Instance, 'id'>[]): LookupHit | undefined {
-    if (!isListOfRecords(tried))
-      throw argumentError('The argument tried', tried, 'must be a list of instances')
-    if (tried.length === 0) return undefined
+  /** The instances that can take any call without a key now, by id. The same map until they change. */
+  takers(): ReadonlyMap<string, LookupHit> {
+    if (this.#edition !== this.#index.edition || this.#isStale) this.#refresh()
+    const reduced = this.#isStale ? undefined : this.#calls.shares.reducedOf(this.query.name)
+    return (reduced === undefined ? this.#answer : this.#detour.answerWithout(reduced)).hitsById
+  }
+
+  get #detour(): Detour {
+    return (this.#lazyDetour ??= new Detour(this.query, this.#index, this.#random, this.#calls))
+  }
+
+  /** In a large service, a few tried instances do not change which version or zone is used. So the next turns find another one. */
+  #nextOfMany(ids: readonly string[], key: string | undefined): LookupHit | undefined {
+    if (this.#edition !== this.#index.edition || this.#isStale) this.#refresh()
+    const [hits, { balance }] = [this.#hits, this.query]
+    if (hits.length < MANY || this.#isStale) return undefined
+    const balancer = (this.#manyBalancer ??= createBalancer(balance, this.#random, this.#calls))
+    for (let turn = 0; turn < ids.length + SPARE_TURNS; turn++) {
+      const hit =
+        this.#shifted?.pick(key ?? '', ids) ??
+        hits.at(balance === 'first' ? turn : balancer.pick(hits, key ?? '', ids))
+      if (hit !== undefined && !ids.includes(hit.service.id) && !this.#calls.shares.divert(hit.service, key))
+        return hit
+    }
+    return undefined
+  }
+
+  /** Undefined if no other instance matches. */
+  #nextUntried(key: string | undefined, ids: readonly string[]): LookupHit | undefined {
     this.#checkKey(key)
     const { shares } = this.#calls
-    const ids = tried.map(({ id }) => id)
-    const hit = this.#pickWithout(new Set(ids), key)
+    const quick = this.#nextOfMany(ids, key)
+    const hit = quick ?? this.#pickWithout(new Set(ids), key)
     if (hit === undefined) return undefined
     this.#counts.found++
+    if (hit === quick) return hit
     const reduced = shares.divert(hit.service, key)
     const other = reduced && this.#pickWithout(new Set([...ids, ...reduced]), key)
     return other !== undefined && shares.takes(other.service) ? other : hit
@@ -188,6 +245,7 @@ export class Selector implements ServiceSelector {
 
   readonly #edited: Edited = (...edit) => {
     this.#balancer.edited?.(...edit)
+    this.#manyBalancer?.edited?.(...edit)
     this.#shifted?.edited(...edit)
   }
 

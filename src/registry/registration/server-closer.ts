@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http'
-import type { Http2ServerResponse, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
-import type { Server, Socket } from 'node:net'
+import type { Http2ServerResponse, Http2Session, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
+import { Server, type Socket } from 'node:net'
 import { IdleConnections } from '../../base/idle-connections.ts'
 
 /** The methods that only a server for HTTP/1 has. */
@@ -69,8 +69,11 @@ export class ServerCloser {
 
   /** Accepts no more connections, closes the idle ones, and resolves when the last has ended. */
   async close(): Promise<void> {
-    if (this.#server.listening) this.#server.close()
-    for (const session of this.#sessions) session.close()
+    const server = this.#server
+    // From Node 24 on, the method of an HTTP/2 server sends GOAWAY to all its sessions.
+    if (server.listening && this.#sessions.size > 0) Server.prototype.close.call(server)
+    else if (server.listening) server.close()
+    for (const session of this.#sessions) this.#closeIfIdle(session)
     this.#endSweep = this.#idle?.sweep()
     await this.#closed
     this.#endSweep?.()
@@ -117,7 +120,19 @@ export class ServerCloser {
     else session.close()
   }
 
-  readonly #onStream = (stream: ServerHttp2Stream): void => keepWhileOpen(this.#streams, stream)
+  readonly #onStream = (stream: ServerHttp2Stream): void => {
+    const { session } = stream
+    keepWhileOpen(this.#streams, stream)
+    if (this.#server.listening) stream.on('close', () => this.#server.listening || this.#closeIfIdle(session))
+    // Its client does not know of the stop, and might never let it become idle.
+    else session?.close()
+  }
+
+  /** At GOAWAY, undici 7 drops the requests that the server has accepted. So a session gets it only after its last stream. */
+  #closeIfIdle(session: Http2Session | undefined): void {
+    for (const stream of this.#streams) if (stream.session === session) return
+    session?.close()
+  }
 
   readonly #onRequest = (_request: unknown, response: ServerResponse | Http2ServerResponse): void => {
     // HTTP/2 has no such header. Its sessions are closed instead.

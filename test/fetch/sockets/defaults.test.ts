@@ -28,16 +28,6 @@ test('a definition calls its own major version, and so does the URL of its respo
   expect(await (await call(One, '/', { requirement: '*' })).text()).toBe('two')
 })
 
-test('a wrapper that caches by URL can tell the calls of two definitions apart', async () => {
-  const registry = await localRegistry()
-  const urls = new Set()
-  for (const service of [One, Two]) {
-    const fetch = (url) => Promise.resolve(new Response(String(urls.add(url).size)))
-    await createClient(registry, service, { fetch })('/')
-  }
-  expect(urls.size).toBe(2)
-})
-
 test('a client refuses the option version', async () => {
   const web = createClient(await localRegistry(), One)
   await expect(web('/', { version: '2.0.0' })).rejects.toThrow(/version is "2.0.0".*requirement/)

@@ -31,8 +31,8 @@ import {
 const RETRY = { limit: 2, afterMs: 0 }
 
 /** The first attempt of each call goes to the first server. One error makes an outlier. */
-async function setUp(answers: readonly Answer[], defaults: FetchOptions = {}) {
-  const registry = await localRegistry({ outlierErrors: 1 })
+async function setUp(answers: readonly Answer[], defaults: FetchOptions = {}, safeRollouts?: boolean) {
+  const registry = await localRegistry({ outlierErrors: 1, safeRollouts })
   const servers = []
   for (const answer of answers) servers.push(await addServer(registry, answer, { retry: RETRY }))
   const fetch = createFetch(registry, { balance: 'first', ...defaults })
@@ -174,14 +174,14 @@ describe('retries', () => {
   })
 
   test.each([400, 404, 429, 500])(
-    'status %i is returned, and does not count against the instance',
+    'status %i is returned, and counts against the instance only if it is a server error',
     async (status) => {
       const { fetch, outliers, servers } = await setUp([says('no', status), echoes])
       const response = await fetch('service://Web')
       expect([response.status, await response.text(), outliers(), servers[1]!.requests.length]).toEqual([
         status,
         'no',
-        0,
+        status === 500 ? 1 : 0,
         0,
       ])
     },
@@ -285,16 +285,27 @@ describe('retries', () => {
   test.each([503, 429])(
     'Retry-After of a %i delays the retry, or prevents it beyond the deadline',
     async (status) => {
-      const busy = says('busy', status, { 'retry-after': '1' })
+      // After a 503, only a retry at the same instance waits.
+      const others = status === 429 ? [echoes] : []
+      const answers = [says('busy', status, { 'retry-after': '1' }), echoes]
       const startedAt = performance.now()
-      expect(await textOf((await setUp([busy, echoes])).fetch('service://Web'))).toBe('GET /')
+      const { fetch } = await setUp([(...args) => answers.shift()?.(...args), ...others])
+      expect(await textOf(fetch('service://Web'))).toBe('GET /')
       expect(performance.now() - startedAt).toBeGreaterThan(990)
       const tomorrow = says('busy', status, {
         'retry-after': new Date(Date.now() + 86_400_000).toUTCString(),
       })
-      expect(await textOf((await setUp([tomorrow, echoes])).fetch('service://Web'))).toBe('busy')
+      expect(await textOf((await setUp([tomorrow, ...others])).fetch('service://Web'))).toBe('busy')
     },
   )
+
+  test('Retry-After of a 503 holds up no retry at an untried instance, but a later one at a tried instance', async () => {
+    const tomorrow = says('busy', 503, { 'retry-after': '86400' })
+    expect(await textOf((await setUp([tomorrow, echoes])).fetch('service://Web'))).toBe('GET /')
+    const { fetch, servers } = await setUp([tomorrow, says('bad', 502)])
+    expect(await textOf(fetch('service://Web'))).toBe('bad')
+    expect(servers.map(({ requests }) => requests.length)).toEqual([1, 1])
+  })
 
   test('a response that breaks off is not repeated, and its reader gets the error', async () => {
     let broken: ServerResponse | undefined
@@ -335,8 +346,8 @@ describe('time', () => {
     await expect.poll(() => servers[0]!.requests.every(({ socket }) => socket.destroyed)).toBe(true)
   })
 
-  test('the deadline ends a call with retries left, and does not count against the instance', async () => {
-    const { fetch, outliers } = await setUp([hangs, hangs])
+  test('the deadline ends a call with retries left, and without safeRollouts does not count against the instance', async () => {
+    const { fetch, outliers } = await setUp([hangs, hangs], {}, false)
     expect(await failureOf(fetch('service://Web', { deadlineMs: 50 }))).toMatchObject({
       code: 'ROLLCALL_CALL_TIMEOUT',
       attempts: [{}],

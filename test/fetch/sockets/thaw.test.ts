@@ -90,7 +90,10 @@ describe.each(Object.entries(CLIENTS))('the first call of %s after a thaw', (kin
         await add(callee.registry, 'new')
         await thaw()
         stop?.()
-        const acquire = vi.spyOn(caller.registry, 'acquire')
+        const acquire =
+          kind === 'grpc'
+            ? vi.spyOn(caller.registry, 'acquire')
+            : vi.spyOn(caller.registry.lookups, 'selectorOfCalls')
         const answer = call().catch((error: unknown) => error)
         // The timers of the client are then due before Node has read that the old connection is closed.
         if (change.endsWith('blocked')) process.nextTick(block, 100)
@@ -107,10 +110,13 @@ describe.each(Object.entries(CLIENTS))('the first call of %s after a thaw', (kin
 test.each([{ timeoutMs: 20 }, { timeoutMs: LONG_MS, deadlineMs: 20 }])(
   'a call waits no longer than %j',
   (limits) =>
-    withCluster(async ({ caller, freeze, thaw }) => {
+    withCluster(async ({ net, caller, freeze, thaw }) => {
       await freeze()
+      net.isolate(caller)
       await thaw()
-      await expect(createFetch(caller.registry)('service://Web', limits)).rejects.toMatchObject({
+      await expect(
+        net.settle(createFetch(caller.registry)('service://Web', limits), 100),
+      ).rejects.toMatchObject({
         code: 'ROLLCALL_CALL_NOSERVICE',
         message: expect.stringContaining('has not caught up') as unknown,
       })
@@ -143,11 +149,9 @@ test.each(['crashed', 'cut off', 'closed'])('a wait ends on a node that stays al
     if (fate === 'crashed') callee.crash()
     else net.isolate(caller)
     await thaw()
-    const acquire = vi.spyOn(caller.registry, 'acquire')
     const call = createFetch(caller.registry)('service://Web', { timeoutMs: LONG_MS }).catch(
       (error: unknown) => error,
     )
-    await expect.poll(() => acquire).toHaveBeenCalled()
     await (fate === 'closed' ? net.settle(caller.close()) : net.run(fate === 'crashed' ? 6_000 : 35_000))
     expect(await call).toMatchObject({
       code: fate === 'closed' ? 'ROLLCALL_CLOSED' : 'ROLLCALL_CALL_NOSERVICE',

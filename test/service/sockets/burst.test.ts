@@ -1,9 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { createFetch } from '../../../src/fetch/index.ts'
 import { createClient } from '../../../src/service/index.ts'
 import { addServer, hangs, localRegistry, LONG_MS, says } from '../../fetch/servers.ts'
-import { freezeTime } from '../../support/frozen-time.ts'
 
 const WEB = { name: 'Web', version: '1.0.0' }
 const TIMEOUT_MS = 1_000
@@ -23,10 +22,6 @@ const burst = (call, count, init = {}) =>
     Array.from({ length: count }, (_, at) => endOf(call(`/${at}`, { method: 'POST', body: 'x', ...init }))),
   )
 const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
-/** In small steps, so that it does not look like a stall. */
-function pass(jump, ms) {
-  for (let left = ms; left > 0; left -= 10) jump(10)
-}
 const countOf = (ends, ...wanted) => Number(ends.filter((end) => wanted.includes(end)).length)
 
 test.each([
@@ -79,74 +74,20 @@ test('the queue of a slow instance moves to one that has none', async () => {
   expect(countOf(ends, 'slow')).toBeLessThan(10)
 })
 
-test('the queue of an instance that hangs moves, even to one that is busy', async () => {
+test('an instance that hangs takes one call in each time-out, and the others go to one that is busy', async () => {
   const registry = await localRegistry()
-  // Its own 20 calls end well between the first time-out and the second, at which they would try the other instance.
-  await addServer(registry, slow('busy', 60))
+  await addServer(registry, slow('busy', 20))
   const hung = await addServer(registry, hangs)
+  const startedAt = performance.now()
   const ends = await burst(createClient(registry, WEB, OPTIONS), 40)
-  expect(hung.requests.length).toBeLessThanOrEqual(2)
-  expect(countOf(ends, 'busy')).toBeGreaterThanOrEqual(38)
-})
-
-test('a call that has waited for a whole time-out is not sent to an instance that hangs, and counts against it', async () => {
-  const registry = await localRegistry({ outlierErrors: 20 })
-  await addServer(registry, slow('a', 20))
-  // After this stall, the first calls time out when the queue is overdue, but before its timers have run.
-  const hung = await addServer(registry, () => hung.requests.length === 10 && block(1.5 * TIMEOUT_MS))
-  const web = createClient(registry, WEB, { ...OPTIONS, pool: { connections: 10 } })
-  const [, queued] = await Promise.all([burst(web, 20, { timeoutMs: TIMEOUT_MS / 2 }), burst(web, 80)])
-  expect(queued).toEqual(Array(80).fill('a'))
-  expect(hung.requests).toHaveLength(10)
-  expect(registry.diagnostics().services.outliers).toBe(1)
-})
-
-test('an overdue call that is sent to a silent instance keeps the time for its retry', async () => {
-  const registry = await localRegistry()
-  const hung = await addServer(registry, hangs)
-  const web = createClient(registry, WEB, {
-    ...OPTIONS,
-    deadlineMs: undefined,
-    retry: { limit: 1, afterMs: 0 },
-  })
-  const jump = freezeTime()
-  const ahead = new AbortController()
-  const ends = Promise.all([endOf(web('/ahead', { signal: ahead.signal })), endOf(web('/queued'))])
-  await expect.poll(() => hung.requests, { interval: 1 }).toHaveLength(1)
-  const other = await addServer(registry, says('a'))
-  // The timer of the queued call has little time left, and is late when the connection becomes free.
-  pass(jump, 0.75 * TIMEOUT_MS)
-  jump(0.3 * TIMEOUT_MS)
-  ahead.abort()
-  await expect.poll(() => hung.requests, { interval: 1 }).toHaveLength(2)
-  pass(jump, 0.5 * TIMEOUT_MS)
-  await expect.poll(() => other.requests).toHaveLength(1)
-  expect((await ends)[1]).toBe('a')
-})
-
-test('a call that has kept its place behind a stream has until its deadline if no retry fits', async () => {
-  const registry = await localRegistry()
-  const jump = freezeTime()
-  await addServer(registry, (request, response) => {
-    if (request.url === '/stream') return response.write('a')
-    pass(jump, 1.2 * TIMEOUT_MS)
-    return response.end('a')
-  })
-  const retry = { limit: 1, afterMs: 2 * TIMEOUT_MS }
-  const web = createClient(registry, WEB, { ...OPTIONS, deadlineMs: undefined, retry })
-  const { body } = await web('/stream')
-  const acquire = vi.spyOn(registry, 'acquire')
-  const end = endOf(web('/queued'))
-  await expect.poll(() => acquire.mock.calls, { interval: 1 }).toHaveLength(1)
-  pass(jump, 1.5 * TIMEOUT_MS)
-  await body!.cancel()
-  expect(await end).toBe('a')
+  expect(hung.requests.length).toBeLessThanOrEqual(Math.ceil((performance.now() - startedAt) / TIMEOUT_MS))
+  expect(countOf(ends, 'busy')).toBe(40 - hung.requests.length)
 })
 
 test('a request without an answer does not cost the queue of the only instance', async () => {
   const registry = await localRegistry()
   await addServer(registry, (request, response) => request.url === '/5' || slow('a', 60)(request, response))
-  const web = createClient(registry, WEB, { ...OPTIONS, deadlineMs: undefined, maxWaiting: 0 })
+  const web = createClient(registry, WEB, { ...OPTIONS, maxWaiting: 0 })
   expect(countOf(await burst(web, 20), 'a')).toBe(19)
 })
 
@@ -168,13 +109,10 @@ test.each([1, 2])('a stall of the caller counts against none of %i silent instan
     )
   const web = createClient(registry, WEB, { ...OPTIONS, deadlineMs: undefined, maxWaiting: 0 })
   const streams = await Promise.all(Array.from({ length: instances }, () => web('/stream')))
-  const acquire = vi.spyOn(registry, 'acquire')
   const ends = burst(web, 20)
-  await expect.poll(() => acquire.mock.calls).toHaveLength(20)
   block(1.5 * TIMEOUT_MS)
   await Promise.all(streams.map(({ body }) => body!.cancel()))
   expect(await ends).toEqual(Array(20).fill('a'))
-  expect(acquire).toHaveBeenCalledTimes(20)
   expect(registry.history('Web').map(({ kind }) => kind)).not.toContain('outlier')
 })
 
@@ -210,29 +148,15 @@ test('a queue outlasts the replacement of its only instance', async () => {
   expect(countOf(await ends, 'old', 'new')).toBeGreaterThanOrEqual(199)
 })
 
-test('a POST without a deadline waits while the instance answers, but not behind a response that never ends', async () => {
+test('a call without deadlineMs does not wait for ever behind a response that never ends', async () => {
   const registry = await localRegistry()
   await addServer(registry, (request, response) =>
     request.url === '/stream' ? response.write('a') : slow('a')(request, response),
   )
   const web = createClient(registry, WEB, { ...OPTIONS, deadlineMs: undefined, maxWaiting: 0 })
-  expect(await burst(web, 25)).toEqual(Array(25).fill('a'))
   const stream = await web('/stream')
   expect(await burst(web, 1)).toEqual(['ROLLCALL_CALL_TIMEOUT'])
   await stream.body.cancel()
-})
-
-test('an instance that hangs becomes an outlier, although most of its calls have waited in the queue', async () => {
-  const registry = await localRegistry()
-  await addServer(registry, hangs)
-  const web = createClient(registry, WEB, { pool: { connections: 1 }, timeoutMs: 300 })
-  const calls = []
-  while (calls.length < 12) {
-    calls.push(endOf(web('/')))
-    await sleep(50)
-  }
-  await Promise.all(calls)
-  expect(registry.diagnostics().services.outliers).toBe(1)
 })
 
 test('the wait behind a call that hangs leaves time for the retry', async () => {

@@ -122,7 +122,7 @@ test('the option fetch sends the calls', async () => {
     {},
     { fetch: (url) => Promise.resolve(new Response(url)), maxWaiting: Infinity },
   )
-  expect(await text('/a')).toMatch(/^http:\/\/web\.rollcall\/a#/)
+  expect(await text('/a')).toBe('http://web.rollcall/a')
 })
 
 test('the version of the definition is the requirement, unless an option gives one', async () => {
@@ -225,9 +225,10 @@ describe('a call waits', () => {
   test('as long as the instance says that it could not reach', async () => {
     const { registry, web } = await setUp()
     registerWeb(registry, { address: REFUSING, timeoutMs: 300 })
-    const [acquire, ends] = [registry.acquire.bind(registry), []]
-    vi.spyOn(registry, 'acquire').mockImplementation((...args) => {
-      const pick = acquire(...args)
+    const [selector, ends] = [registry.lookups.selectorOfCalls('Web', '1.0.0'), []]
+    const pickOf = selector.pickOf.bind(selector)
+    vi.spyOn(selector, 'pickOf').mockImplementation((...args) => {
+      const pick = pickOf(...args)
       ends.push([vi.spyOn(pick, 'release'), vi.spyOn(pick, 'report')])
       return pick
     })
@@ -237,7 +238,7 @@ describe('a call waits', () => {
       attempts: [{ why: 'unreachable' }],
     })
     // A choice that stayed open would count as a call in flight for ever.
-    expect(ends.length).toBeGreaterThan(2)
+    expect(ends).toHaveLength(1)
     expect(ends.filter((spies) => spies.every(({ mock }) => mock.calls.length === 0))).toEqual([])
   })
 

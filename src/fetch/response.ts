@@ -1,0 +1,145 @@
+import { pipeline, type Transform } from 'node:stream'
+import { ReadableStream, type ReadableByteStreamController } from 'node:stream/web'
+import * as zlib from 'node:zlib'
+import type { Head, Incoming } from './incoming.ts'
+
+/** What the constructor of `Response` does not take, or not with every value that a server can send. */
+type Facts = Pick<Response, 'url' | 'redirected' | 'status' | 'statusText'>
+
+const FACTS = Symbol('facts')
+
+const withFacts = (response: Response, facts: Facts): Response =>
+  Object.defineProperty(Object.setPrototypeOf(response, prototypeOver(response)) as Response, FACTS, {
+    value: facts,
+  })
+
+const prototypes = new WeakMap<object, object>()
+
+/** One for each class, because a framework may replace the global `Response`. */
+function prototypeOver(response: Response): object {
+  const base = Object.getPrototypeOf(response) as Response
+  if (prototypes.has(base)) return prototypes.get(base) as object
+  const factsOf = (own: unknown): Facts => (own as { [FACTS]: Facts })[FACTS]
+  const own = {
+    __proto__: base,
+    type: 'basic',
+    get url() {
+      return factsOf(this).url
+    },
+    get redirected() {
+      return factsOf(this).redirected
+    },
+    get status() {
+      return factsOf(this).status
+    },
+    get statusText() {
+      return factsOf(this).statusText
+    },
+    clone() {
+      return withFacts(base.clone.call(this), factsOf(this))
+    },
+  }
+  prototypes.set(base, own)
+  return own
+}
+
+/** Returns a `Response` of the platform that looks like one from its `fetch`. */
+export function responseOf(
+  body: ReadableStream | null,
+  headers: Iterable<readonly [string, unknown]>,
+  facts: Facts,
+): Response {
+  const response = new Response(
+    body,
+    facts.status === 200 ? undefined : { status: Math.min(facts.status, 599) },
+  )
+  for (const [name, values] of headers) {
+    if (typeof values === 'string') response.headers.append(name, values)
+    else for (const value of values as readonly string[]) response.headers.append(name, value)
+  }
+  return withFacts(response, facts)
+}
+
+/** A body that nobody can read any longer must not keep its connection. */
+const abandoned = new FinalizationRegistry<Incoming>((incoming) => incoming.cancel())
+
+/** The decoded body. Between two reads, nothing here keeps the stream alive. */
+export function bodyOf(incoming: Incoming, { headers }: Head): ReadableStream {
+  const decoded = decode(incoming, headers['content-encoding'])
+  return new ReadableStream({
+    type: 'bytes',
+    start(controller) {
+      if (!incoming.isComplete) follow(incoming, controller)
+    },
+    async pull(controller) {
+      const bytes = decoded === undefined ? await incoming.read() : (await decoded.next()).value
+      if (bytes === undefined) close(controller)
+      else controller.enqueue(decoded === undefined ? bytes : new Uint8Array(bytes))
+    },
+    cancel: incoming.cancel,
+  })
+}
+
+function close(controller: ReadableByteStreamController): void {
+  controller.close()
+  // A reader with a buffer of its own still waits. The types of Node 20 lack this request.
+  const request = controller.byobRequest as { respond(bytes: number): void } | undefined
+  request?.respond(0)
+}
+
+function follow(incoming: Incoming, controller: ReadableByteStreamController): void {
+  abandoned.register(controller, incoming)
+  incoming.onFailure = failerOf(new WeakRef(controller))
+}
+
+const failerOf = (weak: WeakRef<ReadableByteStreamController>) => (reason: unknown) =>
+  weak.deref()?.error(reason)
+
+type Bytes = AsyncGenerator<Uint8Array, undefined>
+
+/** Like browsers, these accept data whose end is missing. */
+const { Z_SYNC_FLUSH, BROTLI_OPERATION_FLUSH } = zlib.constants
+const LENIENT = { flush: Z_SYNC_FLUSH, finishFlush: Z_SYNC_FLUSH }
+const { createZstdDecompress } = zlib as { readonly createZstdDecompress?: () => Transform }
+
+const DECODERS = new Map<string, ((firstByte: number) => Transform) | undefined>([
+  ['gzip', () => zlib.createGunzip(LENIENT)],
+  ['x-gzip', () => zlib.createGunzip(LENIENT)],
+  // Some servers leave out the header of zlib, whose first four bits are 8.
+  ['deflate', (firstByte) => (firstByte % 16 === 8 ? zlib.createInflate : zlib.createInflateRaw)(LENIENT)],
+  [
+    'br',
+    () => zlib.createBrotliDecompress({ flush: BROTLI_OPERATION_FLUSH, finishFlush: BROTLI_OPERATION_FLUSH }),
+  ],
+  ['zstd', createZstdDecompress && (() => createZstdDecompress())],
+])
+
+/** Each one multiplies the work that a small body can cause. `fetch` and curl have the same limit. */
+export const MAX_CODINGS = 5
+
+export const codingsIn = (header: Head['headers'][string]): string[] =>
+  header === undefined ? [] : String(header).toLowerCase().split(',')
+
+/** Undefined if there is no coding, or an unknown one. */
+function decode(incoming: Incoming, header: Head['headers'][string]): Bytes | undefined {
+  const decoders = codingsIn(header).map((coding) => DECODERS.get(coding.trim()))
+  if (decoders.length === 0 || !decoders.every((each) => each !== undefined)) return undefined
+  async function* raw(): Bytes {
+    for (let bytes; (bytes = await incoming.read()) !== undefined;) yield bytes
+  }
+  async function* through(source: Bytes, create: (firstByte: number) => Transform): Bytes {
+    const { value: first } = await source.next()
+    if (first === undefined) return
+    const decoder = create(first[0] ?? 0)
+    decoder.write(first)
+    try {
+      yield* pipeline(source, decoder, () => undefined)
+    } catch (cause) {
+      const isOfDecoder = typeof Reflect.get(Object(cause) as object, 'errno') === 'number'
+      const reason = isOfDecoder ? new TypeError('terminated', { cause }) : cause
+      incoming.cancel(reason)
+      throw reason
+    }
+  }
+  return decoders.reduceRight(through, raw())
+}
