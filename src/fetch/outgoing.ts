@@ -95,9 +95,12 @@ function encode(body: unknown): Encoded {
   if (body === null || isStream(body)) return [body]
   if (isBlob(body)) return [body, body.type]
   if (ArrayBuffer.isView(body)) return [new Uint8Array(body.buffer, body.byteOffset, body.byteLength).slice()]
-  if (types.isArrayBuffer(body)) return [new Uint8Array(body).slice()]
+  return types.isArrayBuffer(body) ? [new Uint8Array(body).slice()] : encodeAsText(body)
+}
+
+function encodeAsText(body: unknown): Encoded {
   const type = hasTag(body, 'URLSearchParams') ? 'application/x-www-form-urlencoded' : 'text/plain'
-  return [String(body as unknown), `${type};charset=UTF-8`]
+  return [String(body), `${type};charset=UTF-8`]
 }
 
 /** The platform encodes the form with a mark in place of each file. So a file is not read before it is sent, and the length is known. */

@@ -44,6 +44,7 @@ export async function ownFetch(route: Route, first: URL, init: RequestInit): Pro
     const isMisdirected: boolean = status === 421 && mayRepeat && !isStream(request.body)
     if (!isRedirect && !isMisdirected && status !== 407)
       return answer.toResponse({
+        type: url.origin === first.origin ? 'basic' : 'cors',
         url: url.origin + targetOf(url),
         redirected: redirects > 0,
         status,

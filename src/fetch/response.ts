@@ -4,7 +4,7 @@ import * as zlib from 'node:zlib'
 import type { Head, Incoming } from './incoming.ts'
 
 /** What the constructor of `Response` does not take, or not with every value that a server can send. */
-type Facts = Pick<Response, 'url' | 'redirected' | 'status' | 'statusText'>
+type Facts = Pick<Response, 'type' | 'url' | 'redirected' | 'status' | 'statusText'>
 
 const FACTS = Symbol('facts')
 
@@ -22,7 +22,9 @@ function prototypeOver(response: Response): object {
   const factsOf = (own: unknown): Facts => (own as { [FACTS]: Facts })[FACTS]
   const own = {
     __proto__: base,
-    type: 'basic',
+    get type() {
+      return factsOf(this).type
+    },
     get url() {
       return factsOf(this).url
     },

@@ -1,4 +1,5 @@
 import type { Dispatcher } from 'undici'
+import { deferred } from '../base/deferred.ts'
 import { RollcallError } from '../base/errors.ts'
 import { hasTag, isAbortSignal, isError } from '../base/realms.ts'
 import { setDeadline } from '../base/time/deadline.ts'
@@ -17,7 +18,7 @@ import { acceptsLegacy, undici } from './undici-api.ts'
 const LATER_MS = 50
 
 /** Gives a call to a `fetch`, with a dispatcher that leads to the service. It also ends a call that waits in that function. */
-export function throughFetch(
+export async function throughFetch(
   fetch: typeof globalThis.fetch,
   route: Route,
   url: URL,
@@ -36,21 +37,22 @@ export function throughFetch(
   }
   const { signal } = init
   const { leftMs, clock } = route
-  const stops: (() => void)[] = []
-  return new Promise<Response>((resolve, reject) => {
-    Promise.resolve(fetch(url.href, { ...init, dispatcher: { dispatch } as never })).then(
-      resolve,
-      (error: unknown) => reject(explained(error, url, last) as Error),
-    )
-    // A function that heeds the signal goes first, because it may have an error of its own for it.
-    const abort = (reason: unknown): void => void setTimeout(() => reject(reason as Error), 0)
-    if (isAbortSignal(signal) && signal.aborted) abort(signal.reason)
-    else if (isAbortSignal(signal)) stops.push(onAbort(signal, abort))
-    if (leftMs === undefined) return
-    const expire = (): void => reject(lateError(nameOf(route.service ?? url.host), 'in the option fetch'))
-    const timer = setDeadline(clock, expire, leftMs + LATER_MS)
-    stops.push(() => timer.cancel())
-  }).finally(() => stops.forEach((stop) => stop()))
+  const answer = fetch(url.href, { ...init, dispatcher: { dispatch } as never })
+  const { promise: ended, reject } = deferred<never>()
+  // A function that heeds the signal goes first, because it may have an error of its own for it.
+  const abort = (reason: unknown): void => void setTimeout(() => reject(reason), 0)
+  const stopListening = isAbortSignal(signal) ? onAbort(signal, abort) : undefined
+  if (signal?.aborted === true) abort(signal.reason)
+  const expire = (): void => reject(lateError(nameOf(route.service ?? url.host), 'in the option fetch'))
+  const timer = leftMs === undefined ? undefined : setDeadline(clock, expire, leftMs + LATER_MS)
+  try {
+    return await Promise.race([answer, ended])
+  } catch (error) {
+    throw explained(error, url, last)
+  } finally {
+    stopListening?.()
+    timer?.cancel()
+  }
 }
 
 /** `fetch` hides every error behind a `TypeError`. In Jest, it keeps only the text of that cause. */

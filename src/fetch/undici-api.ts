@@ -18,7 +18,7 @@ export const undici = (): Package => (loaded ??= checked(loadPackage('undici', 7
 const ignore = (): void => undefined
 
 /** Version 7 takes handlers with the old methods and with the new, version 8 only the new. */
-export const acceptsLegacy = (): boolean => (legacy ??= accepts(undici(), { onError: ignore } as object))
+export const acceptsLegacy = (): boolean => (legacy ??= accepts(undici(), { onError: ignore }))
 let legacy: boolean | undefined
 
 function checked(module: Package): Package {
@@ -30,7 +30,7 @@ function checked(module: Package): Package {
 }
 
 /** undici reports an invalid request to a handler that it accepts. With any other handler, it throws. */
-function accepts({ Client }: Package, handler: Undici.Dispatcher.DispatchHandler): boolean {
+function accepts({ Client }: Package, handler: object): boolean {
   try {
     new Client('http://localhost').dispatch(undefined as never, handler)
     return true

@@ -25,4 +25,15 @@ describe.each(UNDICI_PACKAGES)('%s', (undici) => {
       crashes: [true, true],
     })
   })
+
+  test('HTTP/2 shares a connection, sends refused requests again, and finishes accepted ones at a stop', async () => {
+    const orders = Array<string>(10).fill('order')
+    expect(await runWith(undici, 'http2')).toEqual({
+      many: orders,
+      elsewhere: ['order', 'stream'],
+      again: 'stream',
+      always: 'ROLLCALL_CALL_FAILED',
+      stopping: orders,
+    })
+  })
 })
