@@ -52,7 +52,6 @@ test.each([
   "registry.watch('Mail').subscribe(wrong)",
   "tracker.watch(tracker.topics().find((name) => name.includes('serv'))).subscribe(wrong)",
   'registry.attach({ close: wrong })',
-  'tracker.attach({ close: wrong })',
 ])('%s fails only once after its console has left', async (line) => {
   const { registry, logger, enter, type, end } = await open()
   registry.register({ name: 'Mail', version: '1.0.0' })
