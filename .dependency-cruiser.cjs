@@ -11,11 +11,13 @@ const FACES = 'metrics|opentelemetry|console|http|cli|fetch|grpc|proxy|docker|pr
 const BUILD_STEP = '^src/http/page/built-page\\.mjs$'
 
 /** The port to the members of a tracker that are not public. */
+const FACES_AND_PACKAGES = `^(src/(${FACES})/|node_modules/(prom-client|@opentelemetry|undici|@grpc)/)`
+
 const INTERNALS = '^src/tracker/internals\\.ts$'
 
 const USERS_OF_INTERNALS = [
   '^src/(tracker|registry|presence)/',
-  '^src/(pile-up|console/server/console|fetch/(call|caller|one-service)|grpc/load-balancer|metrics/samples|service/(serve|wait-report))\\.ts$',
+  '^src/(pile-up|console/server/console|fetch/(call|caller|one-service|pools)|testing/serve-in-memory|grpc/load-balancer|metrics/samples|service/(serve|wait-report))\\.ts$',
 ]
 
 const only = (from, allowed) => ({
@@ -209,8 +211,14 @@ module.exports = {
     {
       name: 'nobody-imports-a-face',
       severity: 'error',
-      from: { path: '^src/', pathNot: `^src/(${FACES}|optional-packages)/` },
-      to: { path: `^(src/(${FACES})/|node_modules/(prom-client|@opentelemetry|undici|@grpc)/)` },
+      from: { path: '^src/', pathNot: `^src/(${FACES}|optional-packages|testing)/` },
+      to: { path: FACES_AND_PACKAGES },
+    },
+    {
+      name: 'testing-imports-only-types-of-a-face',
+      severity: 'error',
+      from: { path: '^src/testing/' },
+      to: { path: FACES_AND_PACKAGES, dependencyTypesNot: ['type-only'] },
     },
     {
       name: 'only-the-libp2p-transport-imports-libp2p',

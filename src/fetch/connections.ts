@@ -49,6 +49,16 @@ export interface PoolEvents {
   readonly unused: () => void
 }
 
+export interface SimulatedEvents extends PoolEvents {
+  readonly closedWhenUsed: typeof closedWhenUsed
+}
+
+/** Stands in for `openPool` if the instance is a handler of a test. It may come from another copy of the package. */
+export type OpenSimulated = (options: Pool.Options, events: SimulatedEvents) => Connections
+
+/** The instance has closed a connection on which it had sent something. */
+export const closedWhenUsed = (error: Error): void => void closes.set(error, 'idle')
+
 /** Opens a pool of undici whose sockets are watched. Throws for invalid options. */
 export function openPool(
   origin: string,

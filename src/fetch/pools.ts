@@ -4,7 +4,8 @@ import { queueMicrotask } from '../base/timers.ts'
 import { endpointOf, httpOriginOf } from '../registry/definition/address.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'
-import { openPool, type Connections } from './connections.ts'
+import { internalsOf } from '../tracker/internals.ts'
+import { closedWhenUsed, openPool, type Connections, type OpenSimulated } from './connections.ts'
 import { Slots } from './slots.ts'
 
 /**
@@ -93,11 +94,11 @@ export class Pools {
       if (pools.size === 1) this.#retire(id)
       else if (pools.delete(key)) made.close()
     }
-    const connections = openPool(
-      origin,
-      { ...this.#options, ...OPTIONS_OF_USE[use] },
-      { drained: free, unused },
-    )
+    const options = { ...this.#options, ...OPTIONS_OF_USE[use] }
+    const events = { drained: free, unused, closedWhenUsed }
+    const { transport } = internalsOf(this.#registry.tracker)
+    const simulated = transport.simulatedServer?.(origin) as OpenSimulated | undefined
+    const connections = simulated?.(options, events) ?? openPool(origin, options, events)
     const made: InstancePool = {
       origin,
       prefix: endpoint.path,

@@ -18,7 +18,7 @@ export interface TrackerInternals {
   readonly clock: Clock
   readonly ticks: SharedTicks
   readonly options: Pick<ResolvedTrackerOptions, 'broadcastPeriodMs' | 'downPeriodMs' | 'maxMetaBytes'>
-  readonly transport: Pick<Transport, 'cluster' | 'accessFingerprints'>
+  readonly transport: Pick<Transport, 'cluster' | 'accessFingerprints' | 'simulatedServer'>
   readonly progress: Progress
   /** Asks other nodes what they believe, and answers them. */
   readonly views: Views

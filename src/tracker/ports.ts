@@ -216,6 +216,8 @@ export interface Transport {
   readonly cluster?: string
   /** @internal Whether its network is simulated. A node on it has no log by default. */
   readonly isSimulated?: boolean
+  /** @internal An `OpenSimulated` of `src/fetch`, if a handler of a test answers at this origin. */
+  simulatedServer?(origin: string): unknown
   /** Closes all connections to a neighbour that no longer answers. The transport then dials it again. */
   hangUp(peer: NodeId, why: string): void
   /**

@@ -33,3 +33,23 @@ test('the recipe for NestJS compiles as CommonJS, and stops without a lost call'
   )
   expect(await stopOneOfTwo(machine, 'ROLLCALL_JOIN=127.0.0.1:7400 node main.js')).toBe('SIGTERM')
 })
+
+test('a client of the CommonJS copy calls a handler of the ES module, and the other way round', async () => {
+  const machine = await startMachine({
+    'copies.mjs': `import { createRequire } from 'node:module'
+      const loaders = [(name) => import(name), createRequire(process.cwd() + '/')]
+      for (const [ofTest, ofClient] of [loaders, loaders.toReversed()]) {
+        const { cluster, serveInMemory, simulate } = await ofTest('rollcall/testing')
+        const { createClient } = await ofClient('rollcall/service')
+        console.log(simulate === (await ofClient('rollcall/testing')).simulate)
+        await simulate({ seed: 1 }, async (net) => {
+          const [orders, billing] = await cluster(2, { net })
+          const Billing = { name: 'Billing', version: '1.0.0' }
+          serveInMemory(billing.registry, Billing, () => new Response('paid'))
+          console.log(await net.settle(createClient(orders.registry, Billing)('/').then((answer) => answer.text())))
+        })
+      }`,
+  })
+  const printed = await machine.run('timeout 120 node --no-experimental-require-module copies.mjs')
+  expect(printed.trim().split('\n')).toEqual(['false', 'paid', 'false', 'paid'])
+})

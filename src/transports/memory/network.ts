@@ -29,6 +29,15 @@ export type DialOutcome = 'connected' | 'met' | FailedDial
 
 export type FailedDial = 'refused' | 'replaced' | 'unknown'
 
+/** @internal A node, as the simulated servers and callers in its process see it. */
+export interface Host {
+  readonly network: MemoryNetwork
+  readonly process: Process
+  /** Each is called when the transport stops or crashes. */
+  readonly onStop: Set<() => void>
+  hasCrashed: boolean
+}
+
 /** A process that accepts connections. */
 export interface Listener extends Process {
   /** False when a connection with the dialler exists or is being opened. */
@@ -73,6 +82,8 @@ interface DialCallbacks {
 export class MemoryNetwork {
   /** Internal: used by the transports of this network. */
   readonly settings: NetworkSettings
+  /** @internal What `serveInMemory` has started, by origin. An entry stays, so that calls of a stopped server are refused. */
+  readonly servers = new Map<string, (caller: Host) => unknown>()
   readonly #listeners = new Map<string, Listener>()
   /** A real node begins one handshake in each turn of its event loop, so its neighbours do not wait for all of them. */
   readonly #gates = new WeakMap<Listener, TurnLimiter>()

@@ -20,7 +20,7 @@ import type { ConnectionEnd, Process, Gossip } from './connection.ts'
 import { CPU_MS, spend } from './cpu-costs.ts'
 import { Dialler } from './dialler.ts'
 import { Forwarders } from './forwarders.ts'
-import type { DialOutcome, Listener, MemoryNetwork } from './network.ts'
+import type { DialOutcome, Host, Listener, MemoryNetwork } from './network.ts'
 
 const SCHEME = '/memory/'
 /** The longest one on a link without faults. */
@@ -79,6 +79,8 @@ export class MemoryTransport implements Transport {
   readonly address: string
   /** @internal */
   readonly isSimulated = true
+  /** @internal */
+  readonly host: Host
   readonly #network: MemoryNetwork
   readonly #clock: Clock
   readonly #random: Random
@@ -110,6 +112,7 @@ export class MemoryTransport implements Transport {
     this.#clock = options.clock ?? settings.clock
     this.#random = options.random ?? settings.random
     this.#listener = this.#listen()
+    this.host = { network, process: this.#listener, onStop: new Set(), hasCrashed: false }
     this.#dialler = new Dialler(network, this.#listener, () => this.#load)
     this.#scheduler = new DialScheduler({
       id: this.id,
@@ -270,8 +273,13 @@ export class MemoryTransport implements Transport {
     this.sever(peer)
   }
 
+  /** @internal */
+  simulatedServer(origin: string): unknown {
+    return this.#network.servers.get(origin)?.(this.host)
+  }
+
   stop(): Promise<void> {
-    this.crash()
+    this.#end()
     return Promise.resolve()
   }
 
@@ -280,6 +288,11 @@ export class MemoryTransport implements Transport {
    * and refuses dials. `stop` does the same, because the node itself says goodbye before it calls `stop`.
    */
   crash(): void {
+    this.host.hasCrashed = true
+    this.#end()
+  }
+
+  #end(): void {
     this.#listener.state = 'stopped'
     this.#events = undefined
     this.#network.unlisten(this.#listener)
@@ -288,6 +301,7 @@ export class MemoryTransport implements Transport {
     this.#forwarders?.stop()
     for (const end of [...this.#peers.values()].flat()) end.close()
     this.#peers.clear()
+    for (const listener of this.host.onStop) listener()
   }
 
   /** Breaks all connections to a peer, like a reset on the network. Both nodes notice and dial again. */
