@@ -29,7 +29,8 @@ const FIRST_FAILURE: KeyFailure = { isRepeat: false, isInStreak: false, hasMoved
  * With `safeRollouts`, another instance must do better than that streak, and the breaker is half-open after the pause: one
  * call tests the instance, and the others avoid it until the response begins. A cancelled test is repeated. In gRPC and
  * with `acquire`, they avoid it until the test ends, so a long stream keeps it out for up to `maxOutlierBackoffMs`. A pause
- * ends early if the peers turn out to fail too, or to answer only with 4xx.
+ * ends early if the peers turn out to fail too, or to answer only with 4xx. After a failed test, it also lasts for some
+ * calls: see `TrialLines`.
  *
  * A hash key has a streak of its own, and moves alone. It counts once in the streak of its instance. With few keys, a shared
  * outage can still move some for a moment.

@@ -4,6 +4,7 @@ import { noWindows, type Failure, type FailureWindows } from './failure-window.t
 import type { InstanceCounts } from './instance-counts.ts'
 import type { Outcomes } from './outcome-counts.ts'
 import { pauseMsOf, type OutlierRules } from './outlier.ts'
+import { TrialLines } from './trial-lines.ts'
 import type { VersionCalls } from './version-calls.ts'
 
 /** An instance that gets less than its usual calls. */
@@ -42,7 +43,7 @@ export interface CallRecord {
   readonly windows: FailureWindows
   /** The kind of the streak that caused its last pause. */
   cause: Failure | undefined
-  /** Set while the breaker keeps calls away from the instance. */
+  /** Set while the breaker keeps calls away from the instance, also after it has fired: see `TrialLines`. */
   timer: Timer | undefined
   /**
    * With `safeRollouts`, one call tests an instance after its pause, and the others avoid it until that call is answered. Otherwise
@@ -87,6 +88,7 @@ export class CallRecords {
   /** The number of calls that have had a result, which is the order of the next one. */
   results = 0
   readonly #parts: CallRecordParts
+  readonly #lines = new TrialLines<CallRecord>()
   #paused = 0
 
   constructor(parts: CallRecordParts) {
@@ -140,6 +142,13 @@ export class CallRecords {
     return record
   }
 
+  /** A call has ended, with or without a result. */
+  end(record: CallRecord): void {
+    record.pending--
+    const next = this.#lines.countCall(record.name)
+    if (next !== undefined) this.readmit(next, 'due')
+  }
+
   dropIfBlank(record: CallRecord): void {
     if (!isBlank(record)) return
     record.cause = undefined
@@ -181,13 +190,16 @@ export class CallRecords {
     record.pausedAt = this.results
     record.halfOpen = undefined
     record.wasTestReleased = false
+    if (round > 0 && this.#parts.rules.safeRollouts) this.#lines.join(record)
     this.#avoid(record, pauseMsOf(this.#parts.rules, round), this.#stateAfterPause)
   }
 
   #avoid(record: CallRecord, ms: number, afterwards: 'due' | undefined): void {
     const { timer } = record
     timer?.cancel()
-    record.timer = this.#parts.clock.setTimer(() => this.readmit(record, afterwards), ms)
+    record.timer = this.#parts.clock.setTimer(() => {
+      if (this.#lines.timeIsOver(record)) this.readmit(record, afterwards)
+    }, ms)
     if (timer !== undefined) return
     this.#paused++
     this.#parts.changed(record)
@@ -198,6 +210,7 @@ export class CallRecords {
     if (record.timer === undefined) return
     record.timer.cancel()
     record.timer = undefined
+    this.#lines.leave(record)
     this.#paused--
     this.#parts.changed(record)
   }

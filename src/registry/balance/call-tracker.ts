@@ -123,7 +123,6 @@ export class CallTracker implements Outliers {
     begunAt: number | undefined,
   ): void {
     const outcome = symptom !== undefined && this.countsSymptoms ? 'error' : reported
-    record.pending--
     // Users who leave must not raise the error rate in the metrics.
     if (outcome !== undefined && symptom !== 'abandoned') {
       const outcomes = this.#outcomesOf(record)
@@ -131,6 +130,7 @@ export class CallTracker implements Outliers {
       else outcomes.error++
     }
     if (symptom === 'server-error') this.#outcomesOf(record).serverErrors++
+    this.#records.end(record)
     if (record.isForgotten) return
     const wasPaused = record.pauses > 0
     if (outcome === 'ok') this.#breaker.close(record, matching)

@@ -125,6 +125,7 @@ describe('one call tests an instance after its pause', () => {
   test('an error doubles the pause, and a further call tests it', async () => {
     const { trial, clock, chosen, pick, registry } = await onTrial()
     trial.report('error')
+    for (let done = 0; done < 10; done++) pick(0).report('ok')
     await clock.advance(1_999)
     expect([chosen(), registry.diagnostics().services.outliers]).toEqual([[0], 1])
     await clock.advance(1)
