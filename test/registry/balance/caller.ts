@@ -10,7 +10,7 @@ export function finish(pick: ServicePick, end: End) {
   if (end === 'open') return
   if (end === 'released') pick.release()
   if (end === 'abandoned' || end === 'overdue') pick.note(end)
-  if (end === 'rejected') pick.endTrial!(true)
+  if (end === 'rejected') pick.endTrial(true)
   pick.report(end === 'error' ? end : 'ok')
 }
 

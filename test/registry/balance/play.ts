@@ -54,7 +54,7 @@ export async function play(story: Story, { safeRollouts, balance, gapMs, seed }:
     if (status < 500 && story.reportsOnlyErrors) pick.release()
     else if (status < 500) pick.endTrial?.(status >= 400)
     else if (story.ignoresErrorPages && !safeRollouts) return
-    else pick.note?.('server-error')
+    else pick.note('server-error')
     pick.report(status === 503 ? 'error' : 'ok')
   }
 
@@ -85,7 +85,7 @@ export async function play(story: Story, { safeRollouts, balance, gapMs, seed }:
       if (endMs === TIMEOUT_MS) pick.report('error')
       else if (endMs === ms) respond(pick, status)
       else {
-        pick.note?.('abandoned')
+        pick.note('abandoned')
         pick.release()
       }
     }, endMs)
