@@ -8,14 +8,14 @@ import {
   type LoadResult,
 } from '../test/fetch/faulty-servers.ts'
 import { burst } from './calls/burst.ts'
+import { cost } from './calls/cost.ts'
 import { callFaultyBrokers } from './calls/moleculer.ts'
-import { overhead } from './calls/overhead.ts'
 import { picks } from './calls/picks.ts'
 import { quantile } from './cluster/report.ts'
 import { formatTime, tableOfRecords } from './markdown.ts'
 import { publish } from './record/publish.ts'
 
-// What `rollcall/fetch` costs, and which requests fail when servers do. Parts: `npm run bench -- calls overhead failures picks burst`.
+// What `rollcall/fetch` costs, and which requests fail when servers do. Parts: `npm run bench -- calls cost burst failures picks`.
 
 const FAULTS: readonly Fault[] = ['restarted', 'killed', 'hung', 'slow', 'unavailable']
 const DECLARED = { timeoutMs: 1_000, retry: { limit: 2, afterMs: 0 } }
@@ -74,10 +74,10 @@ async function failedRequests(): Promise<void> {
 }
 
 const PARTS: Readonly<Record<string, () => Promise<void>>> = {
-  overhead,
+  cost,
+  burst,
   failures: failedRequests,
   picks,
-  burst,
 }
 const chosen = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(PARTS)
 for (const name of chosen) {

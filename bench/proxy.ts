@@ -1,21 +1,26 @@
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { freePort } from '../test/support/free-port.ts'
-import { until } from '../test/processes/fleet.ts'
+import { Fleet, until } from '../test/processes/fleet.ts'
+import { LAST_RELEASE, releasedProject } from '../test/released/project.ts'
+import { bundled, projectWithPackage } from '../test/support/bundled.ts'
 import { firstMissing } from '../test/support/programs.ts'
 import { startBackend } from './calls/backend.ts'
-import { quantile } from './cluster/report.ts'
+import { CASES } from './calls/cases.ts'
 import { formatTime, tableOfRecords } from './markdown.ts'
+import type { WorkerCommands } from './proxy/worker.ts'
 import { publish } from './record/publish.ts'
+import { medianOf } from './runs.ts'
 import { expectEqual } from './services.ts'
 
-// The proxy beside nginx and bare httpxy, each with one process, before the same server. Then a storm.
+// The proxy beside its last release, nginx and bare httpxy, each with one process, before the same server. Then a storm.
 
-const ROUNDS = 3
+const ROUNDS = 7
+const STORM_ROUNDS = 3
 const STORM_SECONDS = 2
 const UNITS: Readonly<Record<string, number>> = { us: 1, ms: 1_000, s: 1_000_000 }
 
@@ -66,7 +71,7 @@ async function startNginx(target: string, folder: string) {
   return { url, child }
 }
 
-type Worker = ReturnType<Awaited<ReturnType<typeof startBackend>>['workers']['spawn']>
+type Worker = ReturnType<Fleet<WorkerCommands>['spawn']>
 
 /** Calm and storm take turns, with the same instances. The writer shares the cores, so the proxy's own CPU time says most. */
 async function compareStorm(url: string, proxy: Worker, writer: Worker): Promise<void> {
@@ -84,16 +89,13 @@ async function compareStorm(url: string, proxy: Worker, writer: Worker): Promise
   const calm: Sample[] = []
   const storm: Sample[] = []
   // This opens the connections, and lets Node compile the code that receives changes.
-  for (let round = 0; round < ROUNDS; round++) await measure(STORM_SECONDS * 1_000)
-  for (let round = 0; round < ROUNDS; round++) {
+  for (let round = 0; round < STORM_ROUNDS; round++) await measure(STORM_SECONDS * 1_000)
+  for (let round = 0; round < STORM_ROUNDS; round++) {
     calm.push(await measure(0))
     storm.push(await measure(STORM_SECONDS * 1_000))
   }
   const median = (samples: readonly Sample[], field: keyof Sample): number =>
-    quantile(
-      samples.map((sample) => sample[field]),
-      0.5,
-    )
+    medianOf(samples, (sample) => sample[field])
   const row = (samples: readonly Sample[]) => ({
     'changes per second': Math.round(median(samples, 'changes')),
     'CPU for a request': formatTime(median(samples, 'cpuUs') / 1_000),
@@ -104,60 +106,87 @@ async function compareStorm(url: string, proxy: Worker, writer: Worker): Promise
   publish('proxy storm', tableOfRecords('service', { calm: row(calm), storm: row(storm) }))
 }
 
+interface Contender {
+  readonly name: string
+  readonly url: string
+  /** Its process, if that can tell its CPU time. */
+  readonly worker?: Worker
+}
+
+async function measureOnce({ url, worker }: Contender) {
+  const cpuUs = async (): Promise<number> => (await worker?.ask('usage'))?.cpuUs ?? NaN
+  const before = await cpuUs()
+  const { perSecond, requests } = await load(url, 32)
+  return { perSecond, cpuUs: ((await cpuUs()) - before) / requests, us: (await load(url, 1)).p50Us }
+}
+
+/** The first one is the server itself, and the last one has the ratios 1. */
+async function compareProxies(contenders: readonly Contender[]): Promise<void> {
+  for (const { url } of contenders) {
+    const { length } = await (await fetch(url)).text()
+    expectEqual(`the length of the answer of ${url}`, length, CASES['a small GET'].answerBytes)
+    await load(url, 32, 3)
+  }
+  const samples = contenders.map((each) => ({
+    ...each,
+    runs: [] as Awaited<ReturnType<typeof measureOnce>>[],
+  }))
+  for (let round = 0; round < ROUNDS; round++)
+    for (const sample of samples) sample.runs.push(await measureOnce(sample))
+  const medians = samples.map(({ name, runs }) => ({
+    name,
+    perSecond: medianOf(runs, (run) => run.perSecond),
+    cpuUs: medianOf(runs, (run) => run.cpuUs),
+    us: medianOf(runs, (run) => run.us),
+  }))
+  const [directUs, own] = [medians[0]?.us ?? NaN, medians.at(-1) ?? { perSecond: NaN, us: NaN }]
+  const rows = medians.map(
+    ({ name, perSecond, cpuUs, us }) =>
+      [
+        name,
+        {
+          'requests per second': Math.round(perSecond),
+          ratio: (perSecond / own.perSecond).toFixed(2),
+          'added latency': `${Math.round(us - directUs)} µs`,
+          'its ratio': ((us - directUs) / (own.us - directUs)).toFixed(2),
+          'CPU for a request': Number.isNaN(cpuUs) ? '–' : formatTime(cpuUs / 1_000),
+        },
+      ] as const,
+  )
+  publish('proxy', tableOfRecords('proxy', Object.fromEntries(rows)))
+}
+
 async function compare(): Promise<void> {
-  const { workers, cluster, address, answer, end } = await startBackend()
+  const [project, released] = [await projectWithPackage(), await releasedProject(LAST_RELEASE)]
+  const manifest = await readFile(join(released, 'node_modules/rollcall/package.json'), 'utf8')
+  const { version } = JSON.parse(manifest) as { version: string }
+  const workers = new Fleet<WorkerCommands>(await bundled(new URL('./proxy/worker.ts', import.meta.url)))
+  const { cluster, address, end } = await startBackend()
   const folder = await mkdtemp(join(tmpdir(), 'rollcall-nginx-'))
   const nginx = await startNginx(address, folder)
   try {
-    const proxy = workers.spawn()
-    const urls = {
-      'no proxy': address,
-      nginx: nginx.url,
-      httpxy: await workers.spawn().ask('httpxyProxy', address),
-      rollcall: await proxy.ask('rollcallProxy', cluster),
-    }
-    const samples = Object.entries(urls).map(([name, url]) => ({
-      name,
-      url,
-      perSecond: [] as number[],
-      us: [] as number[],
-    }))
-    for (const { url } of samples) {
-      expectEqual(`the answer of ${url}`, await (await fetch(url)).text(), answer)
-      await load(url, 32, 2)
-    }
-    for (let round = 0; round < ROUNDS; round++) {
-      for (const { url, perSecond, us } of samples) {
-        perSecond.push((await load(url, 32)).perSecond)
-        us.push((await load(url, 1)).p50Us)
-      }
-    }
-    const medians = samples.map(({ name, perSecond, us }) => ({
-      name,
-      perSecond: quantile(perSecond, 0.5),
-      us: quantile(us, 0.5),
-    }))
-    const [directUs, own] = [medians[0]?.us ?? NaN, medians.at(-1) ?? { perSecond: NaN, us: NaN }]
-    const rows = medians.map(
-      ({ name, perSecond, us }) =>
-        [
-          name,
-          {
-            'requests per second': Math.round(perSecond),
-            ratio: (perSecond / own.perSecond).toFixed(2),
-            'added latency': `${Math.round(us - directUs)} µs`,
-            'its ratio': ((us - directUs) / (own.us - directUs)).toFixed(2),
-          },
-        ] as const,
-    )
-    publish('proxy', tableOfRecords('proxy', Object.fromEntries(rows)))
+    const [httpxy, earlier, proxy] = [workers.spawn(), workers.spawn(), workers.spawn()]
+    const url = await proxy.ask('rollcallProxy', project, cluster)
+    await compareProxies([
+      { name: 'no proxy', url: address },
+      { name: 'nginx', url: nginx.url },
+      { name: 'httpxy', url: await httpxy.ask('httpxyProxy', address), worker: httpxy },
+      {
+        name: `rollcall ${version}`,
+        url: await earlier.ask('rollcallProxy', released, cluster),
+        worker: earlier,
+      },
+      { name: 'rollcall', url, worker: proxy },
+    ])
+    // It would share the cores to receive the changes of the storm.
+    await earlier.kill()
 
     const writer = workers.spawn()
-    await writer.ask('prepareStorm', cluster)
-    await compareStorm(urls.rollcall, proxy, writer)
+    await writer.ask('prepareStorm', project, cluster)
+    await compareStorm(url, proxy, writer)
   } finally {
     if (nginx.child.kill()) await once(nginx.child, 'exit')
-    await Promise.all([end(), rm(folder, { recursive: true })])
+    await Promise.all([workers.end(), end(), rm(folder, { recursive: true })])
   }
 }
 

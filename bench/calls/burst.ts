@@ -1,50 +1,20 @@
-import { Agent } from 'undici'
-import { createRegistry } from '../../src/index.ts'
-import { createClient } from '../../src/service/index.ts'
-import { formatTime, markdownTable } from '../markdown.ts'
-import { startBackend } from './backend.ts'
+import { publish } from '../record/publish.ts'
+import { sideBySide } from './side-by-side.ts'
 
+/** In each turn. */
 const CALLS = 20_000
-const CONNECTIONS = 64
-const WORK_MS = 50
-const ROUNDS = 2
 
-/** Starts all calls at once. */
-async function timeBurst(
-  call: () => Promise<Response>,
-): Promise<{ readonly ms: number; readonly failed: number }> {
-  const start = performance.now()
-  const results = await Promise.allSettled(
-    Array.from({ length: CALLS }, async () => await (await call()).text()),
-  )
-  return {
-    ms: performance.now() - start,
-    failed: results.filter(({ status }) => status === 'rejected').length,
-  }
-}
-
-/** Prints how long far more calls than connections take. The two clients take turns in one process. */
+/** What a call costs when far more of them start at once than there are connections. */
 export async function burst(): Promise<void> {
-  const { cluster, address, end } = await startBackend(WORK_MS)
-  const registry = await createRegistry(cluster)
-  const web = await registry.waitFor('web', undefined, { timeoutMs: 60_000 })
-  const pool = { connections: CONNECTIONS }
-  const client = createClient(
-    registry,
-    { name: web.name, version: web.version },
-    { pool, deadlineMs: 120_000 },
-  )
-  const agent = new Agent(pool)
-  const url = address.includes('://') ? address : `http://${address}`
-  const rows: string[][] = []
-  while (rows.length < ROUNDS) {
-    const plain = await timeBurst(() => fetch(url, { dispatcher: agent as never }))
-    const own = await timeBurst(() => client('/'))
-    rows.push([
-      ...[plain, own].map(({ ms, failed }) => `${formatTime(ms)}, ${failed} failed`),
-      (own.ms / plain.ms).toFixed(2),
-    ])
-  }
-  await Promise.all([client.close(), agent.close(), registry.close(), end()])
-  console.log(markdownTable(['fetch', 'createClient', 'ratio'], rows))
+  const table = await sideBySide({
+    clients: ['fetch', 'createClient'],
+    options: { connections: 64 },
+    rows: {
+      'in a burst of 1,000': (caller) => caller.ask('burst', 1_000, CALLS),
+      'in a burst of 20,000': (caller) => caller.ask('burst', 20_000, CALLS),
+    },
+    warmUps: 1,
+    turns: 1,
+  })
+  publish('calls burst', table)
 }

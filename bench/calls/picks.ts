@@ -1,11 +1,10 @@
-import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import { pathToFileURL } from 'node:url'
 import type * as rollcall from '../../src/index.ts'
 import { LAST_RELEASE, releasedProject } from '../../test/released/project.ts'
 import { projectWithPackage } from '../../test/support/bundled.ts'
 import { quantile } from '../cluster/report.ts'
 import { markdownTable } from '../markdown.ts'
+import { importBuilt } from './built.ts'
 
 const ROUNDS = 60
 const CALLS = 40_000
@@ -21,9 +20,6 @@ const CASES: Readonly<Record<string, readonly [instances: number, rateAt: (place
 const ignore = (): void => undefined
 const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
 
-const load = (project: string): Promise<typeof rollcall> =>
-  import(pathToFileURL(join(project, 'node_modules/rollcall/dist/index.js')).href)
-
 /** Returns the time of one call, ns. */
 function timeCalls(selector: rollcall.ServiceSelector, rateAt: (place: number) => number): number {
   const start = performance.now()
@@ -36,7 +32,8 @@ function timeCalls(selector: rollcall.ServiceSelector, rateAt: (place: number) =
 
 /** Prints what `acquire` and `report` cost with `safeRollouts`. The last release and the working tree take turns in one process. */
 export async function picks(): Promise<void> {
-  const packages = [await load(await releasedProject(LAST_RELEASE)), await load(await projectWithPackage())]
+  const projects = [await releasedProject(LAST_RELEASE), await projectWithPackage()]
+  const packages = await Promise.all(projects.map((project) => importBuilt(project, 'index')))
   const rows: string[][] = []
   for (const [name, [instances, rateAt]] of Object.entries(CASES)) {
     const sides = await Promise.all(

@@ -1,7 +1,7 @@
 import { markdownTable } from '../markdown.ts'
 import { cellOf, processorOf, versionOf } from './places.ts'
 
-const SYSTEMS = ['rollcall', 'Phoenix.Tracker', 'Redis', 'Moleculer', 'etcd'] as const
+const SYSTEMS = ['rollcall', 'Phoenix.Tracker', 'Redis', 'Moleculer', 'etcd', 'fetch'] as const
 
 interface Figure {
   readonly system: (typeof SYSTEMS)[number]
@@ -35,6 +35,7 @@ const WRITERS = { id: 'fleet writers', row: '8 × 50', own: "`'eager'`" }
 
 const SOURCES: readonly Source[] = [
   { what: 'a lookup', id: 'peers', row: 'look up' },
+  { what: 'CPU for an HTTP call', id: 'calls cost', row: 'a small GET', own: 'createClient' },
   {
     what: 'a new service is found',
     id: 'peers',

@@ -1,0 +1,56 @@
+import { serve } from '../../test/processes/child-protocol.ts'
+import { CASES, type Case, type CaseName } from './cases.ts'
+import { CLIENTS, type ClientName, type Send, type Target } from './clients.ts'
+
+// A process with one client, which so pays for its own garbage. It runs as a bundle, so that no TypeScript loader affects the figures.
+
+export interface Turn {
+  readonly calls: number
+  /** Of all threads of the process. */
+  readonly cpuMs: number
+}
+
+let send: Send | undefined
+
+async function call(request: Case): Promise<void> {
+  const bytes = (await send?.(request))?.byteLength
+  if (bytes !== request.answerBytes) throw new Error(`${request.path}: an answer of ${bytes} bytes`)
+}
+
+/** `work` resolves with the number of its calls. */
+async function measure(work: () => Promise<number>): Promise<Turn> {
+  const before = process.cpuUsage()
+  const calls = await work()
+  const { user, system } = process.cpuUsage(before)
+  return { calls, cpuMs: (user + system) / 1_000 }
+}
+
+const commands = {
+  async open(client: ClientName, target: Target): Promise<void> {
+    send = await CLIENTS[client](target)
+  },
+
+  callFor: (name: CaseName, ms: number): Promise<Turn> =>
+    measure(async () => {
+      const [request, endAt] = [CASES[name], performance.now() + ms]
+      let calls = 0
+      const caller = async (): Promise<void> => {
+        for (; performance.now() < endAt; calls++) await call(request)
+      }
+      await Promise.all(Array.from({ length: request.callers }, caller))
+      return calls
+    }),
+
+  /** Starts `size` small GETs at once, and repeats that until it has made `calls`. */
+  burst: (size: number, calls: number): Promise<Turn> =>
+    measure(async () => {
+      let done = 0
+      for (; done < calls; done += size)
+        await Promise.all(Array.from({ length: size }, () => call(CASES['a small GET'])))
+      return done
+    }),
+}
+
+export type CallerCommands = typeof commands
+
+serve(commands)

@@ -1,0 +1,73 @@
+import { Fleet } from '../../test/processes/fleet.ts'
+import { bundled, projectWithPackage } from '../../test/support/bundled.ts'
+import { formatTime, markdownTable } from '../markdown.ts'
+import { medianOf } from '../runs.ts'
+import { startBackend } from './backend.ts'
+import type { CallerCommands, Turn } from './caller.ts'
+import type { ClientName, Target } from './clients.ts'
+
+type Caller = ReturnType<Fleet<CallerCommands>['spawn']>
+
+export interface Comparison {
+  /** The first one has the ratio 1. */
+  readonly clients: readonly ClientName[]
+  readonly options?: Pick<Target, 'connections'>
+  /** One turn of a client, for each row of the table. */
+  readonly rows: Readonly<Record<string, (caller: Caller) => Promise<Turn>>>
+  /** Turns of each client before those that count. */
+  readonly warmUps: number
+  readonly turns: number
+}
+
+/** Each process optimises its code in its own way, so one for each client is not enough. */
+const RUNS = 3
+
+/** The CPU of each caller for one call, ms. The speed of a machine drifts, so they take turns. */
+async function takeTurns(
+  callers: readonly Caller[],
+  turn: (caller: Caller) => Promise<Turn>,
+  { warmUps, turns }: Comparison,
+): Promise<number[]> {
+  const sums = callers.map((caller) => ({ caller, calls: 0, cpuMs: 0 }))
+  for (let round = -warmUps; round < turns; round++) {
+    for (const sum of sums) {
+      const { calls, cpuMs } = await turn(sum.caller)
+      if (round < 0) continue
+      sum.calls += calls
+      sum.cpuMs += cpuMs
+    }
+  }
+  return sums.map(({ calls, cpuMs }) => cpuMs / calls)
+}
+
+/** A table of the CPU that each client needs for one call to the same server, and of its ratio to the first client. */
+export async function sideBySide(comparison: Comparison): Promise<string> {
+  const { clients, options } = comparison
+  const project = await projectWithPackage()
+  const fleet = new Fleet<CallerCommands>(await bundled(new URL('./caller.ts', import.meta.url)))
+  const { cluster, address, end } = await startBackend()
+  const rows = Object.entries(comparison.rows).map(([name, turn]) => ({ name, turn, runs: [] as number[][] }))
+  try {
+    for (let run = 0; run < RUNS; run++) {
+      const callers = await Promise.all(
+        clients.map(async (client) => {
+          const caller = fleet.spawn()
+          await caller.ask('open', client, { project, cluster, address, ...options })
+          return caller
+        }),
+      )
+      for (const { turn, runs } of rows) runs.push(await takeTurns(callers, turn, comparison))
+      await Promise.all(callers.map((caller) => caller.kill()))
+    }
+  } finally {
+    await Promise.all([fleet.end(), end()])
+  }
+  const cellsOf = (runs: readonly number[][]): string[] => {
+    const medians = clients.map((_, at) => medianOf(runs, (run) => run[at] ?? NaN))
+    return medians.map((ms) => `${formatTime(ms)} (${(ms / (medians[0] ?? NaN)).toFixed(2)})`)
+  }
+  return markdownTable(
+    ['CPU for a call', ...clients],
+    rows.map(({ name, runs }) => [name, ...cellsOf(runs)]),
+  )
+}
