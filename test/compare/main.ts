@@ -23,9 +23,10 @@ import { versionAt, workingTree } from './versions.ts'
 //   that for overload and for firewalls that reject.
 //
 // It then plays as many fleets: servers with limited capacity, their callers, and one or two faults from
-// `fleets/faults.ts`. It counts the failed calls with and without `safeRollouts`, on both commits. If the working servers
-// are at most 95 % busy, the option must not be clearly worse than going without, and neither may be clearly worse than on
-// the other commit. `fleets/judge.ts` has the margin and the allowances.
+// `fleets/faults.ts`. A fleet takes about a second. It counts the calls of the real client that fail with the defaults, on
+// both commits. 0.10.0 plays with `safeRollouts: true` and a stand-in for its client: see `fleets/clients.ts`. If the working
+// servers are at most 95 % busy, no fleet may be clearly worse than on the other commit. The first 40 are also played with
+// `safeRollouts: false`, which must not be clearly better. `fleets/judge.ts` has the margin and the allowances.
 //
 // Last, it plays as many stops, which take about two seconds each. A stop is a real process with some kinds of work, which
 // is stopped in one or two ways: see `stops/story.ts`. It must keep the promises S1 to S4, end in the same way as on the

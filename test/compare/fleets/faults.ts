@@ -33,7 +33,7 @@ export interface Fault {
   /** The part of its capacity with which a server counts as working. Default: all. */
   readonly works?: (server: Pick<Request, 'server' | 'isNew'>, extent: Extent) => number
   /** After how many ms the user aborts the call. */
-  readonly leavesAfter?: (request: Request, extent: Extent) => number | false
+  readonly leavesAfter?: (chance: Request['chance'], extent: Extent) => number | false
   readonly needsNew?: true
   readonly hasBigUser?: true
   readonly hangs?: boolean
@@ -97,10 +97,10 @@ export const FAULTS = {
   'a route hangs everywhere': everywhere(sometimes, 'hang'),
   'a user fails everywhere': { ...everywhere(ofBigUser), hasBigUser: true },
   'bad requests come in bursts': everywhere(({ at }, { share }) => at % 3_000 < 3_000 * share),
-  'users leave': { leavesAfter: (request, extent) => sometimes(request, extent) && 5 },
+  'users leave': { leavesAfter: (chance, { share }) => chance < share && 5 },
   'users leave their long polls': {
     ...everywhere(sometimes, 'poll'),
-    leavesAfter: ({ chance }, { share }) => chance < share && (3_000 * chance) / share,
+    leavesAfter: (chance, { share }) => chance < share && (3_000 * chance) / share,
   },
   'the client reports only errors': { client: 'reports only errors' },
   'the client gives up first': { client: 'has a time limit of its own' },

@@ -1,13 +1,16 @@
 import { expect, test } from 'vitest'
+import { createFetch } from '../../../src/fetch/index.ts'
 import * as testing from '../../../src/testing/index.ts'
-import type { FAULTS } from './faults.ts'
+import { FAULTS } from './faults.ts'
 import { drawFleet, type Fleet } from './fleet.ts'
 import { complaintsAbout, hasRoom, isClearlyWorse } from './judge.ts'
 import { play } from './play.ts'
 
+const code = { ...testing, createFetch }
+
 const sharesOf = async (fleet: Fleet) => ({
-  plain: await play(testing, fleet, false, 1),
-  safe: await play(testing, fleet, true, 1),
+  plain: await play(code, fleet, false, 1),
+  safe: await play(code, fleet, undefined, 1),
 })
 
 const fleetWith = (names: (keyof typeof FAULTS)[], fields: Partial<Fleet>, extent = {}): Fleet => ({
@@ -62,10 +65,19 @@ test.each<[string, Fleet]>([
   expect(safe).toBeLessThan(0.02)
 })
 
+test.each(Object.keys(FAULTS) as (keyof typeof FAULTS)[])(
+  'the stand-in for the client of 0.10.0 fails as many calls as the real client if %s',
+  async (name) => {
+    const fleet = fleetWith([name, 'a server hangs'], { old: 2, fresh: 2, load: 0.25 })
+    const standIn = await play({ ...code, serveInMemory: undefined }, fleet, undefined, 1)
+    expect(await play(code, fleet, undefined, 1)).toBeCloseTo(standIn, 3)
+  },
+)
+
 test.each([true, false])(
   'servers fail no call at half of their capacity, and many above it (sheds: %s)',
   async (sheds) => {
-    const shareAt = (load: number) => play(testing, fleetWith([], { load, sheds }), false, 1)
+    const shareAt = (load: number) => play(code, fleetWith([], { load, sheds }), false, 1)
     expect(await shareAt(0.5)).toBeLessThan(0.001)
     expect(await shareAt(1.3)).toBeGreaterThan(0.2)
   },

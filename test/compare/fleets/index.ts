@@ -2,10 +2,13 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { drawFleet, type Fleet } from './fleet.ts'
 import { complaintsAbout, hasRoom, isClearlyWorse, MAX_BUSY, type Shares } from './judge.ts'
-import { play, type Testing } from './play.ts'
+import { play, type Code } from './play.ts'
 
 /** Luck can decide one day, because each failed test doubles a pause. So a fleet that looks worse is judged by so many. */
 const DAYS_IF_WORSE = 8
+
+/** So many fleets of a run are also played with `safeRollouts: false`, which doubles their cost. */
+const FLEETS_WITHOUT_OPTION = 40
 
 interface Comparison {
   readonly fleet: Fleet
@@ -15,7 +18,7 @@ interface Comparison {
 }
 
 /**
- * Plays random fleets with and without `safeRollouts`, on two built packages. Prints each fleet that is clearly worse, and a
+ * Plays random fleets on two built packages. Prints each fleet that is clearly worse, and a
  * summary. Returns true if there is none.
  */
 export async function compareFleets(options: {
@@ -26,8 +29,14 @@ export async function compareFleets(options: {
   const [before, after] = [await load(options.before), await load(options.after)]
   const all: Comparison[] = []
   for (const fleet of options.seeds.map(drawFleet)) {
-    let comparison = await compare(before, after, fleet, 1)
-    if (comparison.complaints.length > 0) comparison = await compare(before, after, fleet, DAYS_IF_WORSE)
+    const alsoPlain = all.length < FLEETS_WITHOUT_OPTION
+    const compare = async (days: number): Promise<Comparison> => {
+      const released = await sharesOf(before, fleet, days, alsoPlain)
+      const now = await sharesOf(after, fleet, days, alsoPlain)
+      return { fleet, now, released, complaints: complaintsAbout(fleet, now, released) }
+    }
+    let comparison = await compare(1)
+    if (comparison.complaints.length > 0) comparison = await compare(DAYS_IF_WORSE)
     all.push(comparison)
     const { complaints, now, released } = comparison
     if (complaints.length > 0)
@@ -44,47 +53,46 @@ export async function compareFleets(options: {
     'are fuller, and are not judged',
     all.filter(({ fleet }) => !hasRoom(fleet)),
   )
+  summarize('were played', all)
   print(`${worse} of ${all.length} fleets are clearly worse than they may be.`)
   return worse === 0
 }
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
 
-const load = (folder: string): Promise<Testing> =>
-  import(pathToFileURL(join(folder, 'dist/testing/index.js')).href)
-
-async function compare(before: Testing, after: Testing, fleet: Fleet, days: number): Promise<Comparison> {
-  const [released, now] = [await sharesOf(before, fleet, days), await sharesOf(after, fleet, days)]
-  return { fleet, now, released, complaints: complaintsAbout(fleet, now, released) }
+async function load(folder: string): Promise<Code> {
+  const entry = (name: string) => import(pathToFileURL(join(folder, 'dist', name, 'index.js')).href)
+  return { ...(await entry('testing')), ...(await entry('fetch')) } as Code
 }
 
-async function sharesOf(testing: Testing, fleet: Fleet, days: number): Promise<Shares> {
-  const all: Shares[] = []
-  for (let day = 1; day <= days; day++)
-    all.push({ plain: await play(testing, fleet, false, day), safe: await play(testing, fleet, true, day) })
-  return meanOf(all)
-}
+const meanOf = (shares: readonly number[]): number =>
+  shares.reduce((sum, share) => sum + share, 0) / shares.length
 
-function meanOf(all: readonly Shares[]): Shares {
-  const mean = (option: keyof Shares): number =>
-    all.reduce((sum, shares) => sum + shares[option], 0) / all.length
-  return { plain: mean('plain'), safe: mean('safe') }
+async function sharesOf(code: Code, fleet: Fleet, days: number, alsoPlain: boolean): Promise<Shares> {
+  async function shareWith(safeRollouts: boolean | undefined): Promise<number> {
+    const shares: number[] = []
+    for (let day = 1; day <= days; day++) shares.push(await play(code, fleet, safeRollouts, day))
+    return meanOf(shares)
+  }
+  // The release 0.10.0 is measured at its best, which is with the option.
+  const safe = await shareWith(code.serveInMemory === undefined ? true : undefined)
+  return { safe, plain: alsoPlain ? await shareWith(false) : undefined }
 }
 
 function summarize(title: string, all: readonly Comparison[]): void {
   if (all.length === 0) return
-  const count = (own: (each: Comparison) => number, other: (each: Comparison) => number): string => {
-    const countWorse = (a: typeof own, b: typeof own): number =>
-      all.filter((each) => isClearlyWorse(a(each), b(each))).length
-    return `${countWorse(other, own)} clearly better and ${countWorse(own, other)} clearly worse`
-  }
-  const safe = ({ now }: Comparison): number => now.safe
+  const mean = (side: 'now' | 'released'): Shares => ({ safe: meanOf(all.map((each) => each[side].safe)) })
+  const better = all.filter(({ now, released }) => isClearlyWorse(released.safe, now.safe)).length
+  const worse = all.filter(({ now, released }) => isClearlyWorse(now.safe, released.safe)).length
   print(`${all.length} fleets ${title}.
-  On average, ${describe(meanOf(all.map(({ now }) => now)), meanOf(all.map(({ released }) => released)))}.
-  With the option, before any allowance: ${count(safe, ({ now }) => now.plain)} than without it, ${count(safe, ({ released }) => released.safe)} than on the release.`)
+  On average, ${describe(mean('now'), mean('released'))}.
+  ${better} are clearly better than on the release, and ${worse} clearly worse.`)
 }
 
-const percent = (share: number): string => `${Number((100 * share).toFixed(1))} %`
+const percent = (share: number): string => `${Number((100 * share).toFixed(2))} %`
 
-const describe = (now: Shares, released: Shares): string =>
-  `${percent(now.plain)} of the calls fail without the option, and ${percent(now.safe)} with it (the release: ${percent(released.plain)} and ${percent(released.safe)})`
+function describe(now: Shares, released: Shares): string {
+  const usual = `${percent(now.safe)} of the calls fail (the release: ${percent(released.safe)})`
+  if (now.plain === undefined || released.plain === undefined) return usual
+  return `${usual}, and ${percent(now.plain)} with safeRollouts: false (the release: ${percent(released.plain)})`
+}

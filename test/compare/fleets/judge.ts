@@ -1,10 +1,13 @@
+import { TIMEOUT_MS } from './clients.ts'
 import { busyShareOf, capacitiesOf, demandOf, faultsOf, type Fleet } from './fleet.ts'
-import { DAY_MS, TIMEOUT_MS } from './play.ts'
+import { DAY_MS } from './play.ts'
 import { CALLS_PER_SECOND } from './server.ts'
 
-/** The shares of the calls that failed, without and with `safeRollouts`. */
+/** The shares of the calls that failed. */
 export interface Shares {
-  readonly plain: number
+  /** With `safeRollouts: false`, if that was played. */
+  readonly plain?: number | undefined
+  /** With the default. On 0.10.0, with `safeRollouts: true`. */
   readonly safe: number
 }
 
@@ -37,10 +40,10 @@ function learningShareOf(fleet: Fleet): number {
 export function complaintsAbout(fleet: Fleet, now: Shares, released: Shares | undefined): string[] {
   if (!hasRoom(fleet)) return []
   const complaints: string[] = []
-  if (isClearlyWorse(now.safe - learningShareOf(fleet), now.plain))
+  if (now.plain !== undefined && isClearlyWorse(now.safe - learningShareOf(fleet), now.plain))
     complaints.push('worse with safeRollouts than without')
   if (released === undefined) return complaints
-  if (isClearlyWorse(now.plain, released.plain))
+  if (now.plain !== undefined && released.plain !== undefined && isClearlyWorse(now.plain, released.plain))
     complaints.push('worse than the release without safeRollouts')
   if (isClearlyWorse(now.safe, released.safe)) complaints.push('worse than the release with safeRollouts')
   return complaints

@@ -1,0 +1,88 @@
+import type { createFetch } from '../../../src/fetch/index.ts'
+import type { Balance, Registry, ServicePick } from '../../../src/index.ts'
+import type { VirtualClock } from '../../../src/testing/index.ts'
+import type { Fault } from './faults.ts'
+
+export const TIMEOUT_MS = 2_000
+
+/** A status, or why there is none. */
+export type End = number | 'left' | 'timeout'
+
+/** When a server answers a call, and how. */
+export interface Reply {
+  readonly ms: number
+  readonly status: number
+}
+
+export interface Errand {
+  /** The path of its request. */
+  readonly path: string
+  readonly key: string | undefined
+  /** After this time, the user aborts it. It may be Infinity. */
+  readonly leavesMs: number
+}
+
+export interface Setup {
+  readonly registry: Registry
+  readonly clock: VirtualClock
+  readonly balance: Balance | undefined
+  readonly habits: readonly Fault['client'][]
+  /** Gives a call to the server at this place. */
+  readonly reach: (server: number, path: string) => Reply
+}
+
+export type Client = (errand: Errand) => Promise<End>
+
+/** The client of rollcall. */
+export function realClient(create: typeof createFetch, { registry, clock, balance, habits }: Setup): Client {
+  const limitMs = habits.includes('has a time limit of its own') ? TIMEOUT_MS : Infinity
+  const timeoutMs = limitMs === Infinity ? TIMEOUT_MS : 2 * TIMEOUT_MS
+  const fetch = create(registry, { requirement: '^1.0.0', balance, timeoutMs })
+  return async ({ path, key, leavesMs }) => {
+    const abortMs = Math.min(leavesMs, limitMs)
+    const aborter = abortMs === Infinity ? undefined : new AbortController()
+    const name = abortMs === leavesMs ? 'AbortError' : 'TimeoutError'
+    const timer = aborter && clock.setTimer(() => aborter.abort(new DOMException('', name)), abortMs)
+    try {
+      return (await fetch(`service://Web${path}`, { key, signal: aborter?.signal })).status
+    } catch (error) {
+      if (error === aborter?.signal.reason) return name === 'AbortError' ? 'left' : 'timeout'
+      if ((error as { readonly code?: string }).code === 'ROLLCALL_CALL_TIMEOUT') return 'timeout'
+      throw error
+    } finally {
+      timer?.cancel()
+    }
+  }
+}
+
+/**
+ * A client that uses `acquire`. One that reports only errors is a user's own. The other stands in for the client of 0.10.0, which
+ * cannot run on virtual time. A test shows that it agrees with the real client.
+ */
+export function pickingClient({ registry, clock, balance, habits, reach }: Setup): Client {
+  const selector = registry.select('Web', '^1.0.0', { balance })
+  return async ({ path, key, leavesMs }) => {
+    const pick = selector.acquire(key)
+    const { ms, status } = reach(Number(pick.service?.metadata['server']), path)
+    const endMs = Math.min(ms, leavesMs, TIMEOUT_MS)
+    const end = endMs === ms ? status : endMs === leavesMs ? 'left' : 'timeout'
+    await new Promise<void>((resolve) => void clock.setTimer(resolve, endMs))
+    report(pick, end, habits)
+    return end
+  }
+}
+
+function report(pick: ServicePick, end: End, habits: readonly Fault['client'][]): void {
+  if (habits.includes('reports only errors')) {
+    if (end === 'timeout' || (end !== 'left' && end >= 500)) pick.report('error')
+  } else if (end === 'left') pick.note('abandoned')
+  else if (end === 'timeout') {
+    if (habits.includes('has a time limit of its own')) pick.note('overdue')
+    else pick.report('error')
+  } else {
+    if (end >= 500) pick.note('server-error')
+    else pick.endTrial?.(end >= 400)
+    pick.report(end === 503 ? 'error' : 'ok')
+  }
+  pick.release()
+}
