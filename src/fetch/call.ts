@@ -73,6 +73,8 @@ const REDIAL_MS = { first: 200, most: 2_000 }
 
 const NONE: readonly string[] = []
 
+let calls = 0
+
 const CHANNELS = {
   start: channel(CALL_CHANNELS.start),
   attempt: channel(CALL_CHANNELS.attempt),
@@ -99,6 +101,7 @@ export class Call {
   #running: Running | undefined
   /** The instance for the next attempt, if `failOver` has chosen it. */
   #next: LookupHit | undefined
+  readonly #order = ++calls
   readonly #startedAt: number
   #deadline: number
   /** The time that a default deadline may still gain, if a host does not answer a connection. */
@@ -166,7 +169,7 @@ export class Call {
     if ((!isUntried && this.#mayWaitForSync) || (!isUsable && this.#mayWaitForInstance)) return undefined
     if (!isUsable) throw this.#missError(result.ok ? undefined : result.error)
     this.#redialAt = undefined
-    return { selector, chosen: result, avoided: isUntried ? tried : NONE }
+    return { selector, chosen: result, avoided: isUntried ? tried : NONE, order: this.#order }
   }
 
   /** Waits until the deadline for a slot. Without one so far, it waits as long as the call could take at the chosen instance. */

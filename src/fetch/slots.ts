@@ -10,40 +10,48 @@ export interface Wish {
   readonly chosen: LookupHit
   /** The ids of the instances at which it has failed, unless it has to return to one of them. */
   readonly avoided: readonly string[]
+  /** Is lower for a call that was made earlier. It stays the same in all attempts. */
+  readonly order: number
 }
 
-interface Waiter extends Wish {
-  /** The lowest goes first. */
-  readonly order: number
+interface Waiter extends Pick<Wish, 'order'> {
   /** Gets an instance with a free slot. Undefined: the call must choose again. The field is undefined once the wait has ended. */
   wake: ((free: LookupHit | undefined) => void) | undefined
 }
 
 type Takers = ReturnType<CallSelector['takers']>
 
+/** Calls that may use the same instances, the oldest first. The first one always waits. */
 interface Queue {
-  /** Retries first, and then the other calls in the order of their arrival. */
+  readonly avoided: readonly string[]
   readonly waiters: Denque<Waiter>
-  /** The instances that its lookup could choose when they were last searched for a free slot. */
-  takers: Takers
 }
+
+/** The waiting calls of one lookup. */
+interface Group {
+  /** The instances that the lookup could choose at the last review. */
+  takers: Takers
+  /** By the id of the only instance that their calls can use, or `ANY`. */
+  readonly queues: Map<string, Queue[]>
+}
+
+const ANY = ''
 
 /**
  * Lets calls wait while their instances are full, so that none waits inside undici. An instance is full from when its pool says that it
  * takes no more requests, until the event `drain`. So a slot is a connection with HTTP/1, and a stream with HTTP/2.
  *
- * Calls with the same lookup share a queue, and the first takes the next free slot of any instance that the lookup can choose. A call
- * that can use only one instance waits in a queue for that one. The cost of a call does not depend on the length of a queue.
+ * There are two rules. A free slot goes to the oldest call that may use it, so a retry does not start again at the back. And when
+ * the instances of a lookup change, its calls choose again. Only that passes over a queue.
  */
 export class Slots {
   readonly #follow: (onChange: () => void) => () => void
   /** Ids of instances. */
   readonly #full = new Set<string>()
-  readonly #shared = new Map<CallSelector, Queue>()
-  /** By the id of the instance. */
-  readonly #pinned = new Map<string, Queue>()
+  readonly #groups = new Map<CallSelector, Group>()
   #unfollow: (() => void) | undefined
-  #arrivals = 0
+  /** A call that chooses again must queue, because an older one may want its new choice. */
+  #isReviewing = false
 
   /** @param follow - reports when lookups may choose other instances. Returns a function that ends this. */
   constructor(follow: (onChange: () => void) => () => void) {
@@ -56,79 +64,113 @@ export class Slots {
 
   freed(id: string): void {
     this.#full.delete(id)
-    this.#offer(id)
-    for (const [selector, queue] of this.#shared) this.#review(selector, queue)
+    this.#offer([id])
   }
 
-  /** The chosen instance, or else another one that the call may use. Undefined if all are full. */
+  /** The chosen instance, or else another one that the call may use. Undefined: it has to wait. */
   find(wish: Wish): LookupHit | undefined {
     const { selector, chosen, avoided } = wish
+    if (this.#isReviewing) return undefined
     if (!this.#full.has(chosen.service.id)) return chosen
-    const takers = selector.takers()
-    // An earlier call would have taken a free slot, unless it is a retry.
-    const queue = this.#shared.get(selector)
-    const last = queue?.takers === takers ? queue.waiters.peekBack() : undefined
-    if (isPinned(wish) || (last?.wake !== undefined && last.avoided.length === 0)) return undefined
+    const [takers, group] = [selector.takers(), this.#groups.get(selector)]
+    // An earlier call would have taken a free slot.
+    if (isPinned(wish) || (group?.takers === takers && queueIn(group.queues.get(ANY), avoided)))
+      return undefined
     for (const [id, hit] of takers) if (!this.#full.has(id) && !avoided.includes(id)) return hit
     return undefined
   }
 
   /** Call it after `find` has found nothing. Returns a function that ends the wait. */
   wait(wish: Wish, wake: NonNullable<Waiter['wake']>): () => void {
-    const { selector, chosen, avoided } = wish
-    const isRetry = avoided.length > 0
-    const waiter: Waiter = { selector, chosen, avoided, order: isRetry ? 0 : ++this.#arrivals, wake }
-    const [queues, key]: readonly [Map<unknown, Queue>, unknown] = isPinned(wish)
-      ? [this.#pinned, chosen.service.id]
-      : [this.#shared, selector]
-    const queue = queues.get(key) ?? { waiters: new Denque(), takers: selector.takers() }
-    queues.set(key, queue)
-    queue.waiters[isRetry ? 'unshift' : 'push'](waiter)
-    this.#unfollow ??= this.#follow(() => queueMicrotask(() => this.#reviewAll()))
+    const { selector, chosen, avoided, order } = wish
+    const waiter: Waiter = { order, wake }
+    const place = isPinned(wish) ? chosen.service.id : ANY
+    const group = this.#groups.get(selector) ?? {
+      takers: selector.takers(),
+      queues: new Map<string, Queue[]>(),
+    }
+    const queues = group.queues.get(place) ?? []
+    const queue = queueIn(queues, avoided) ?? { avoided, waiters: new Denque<Waiter>() }
+    const { waiters } = queue
+    if (waiters.isEmpty()) queues.push(queue)
+    insert(waiters, waiter)
+    group.queues.set(place, queues)
+    this.#groups.set(selector, group)
+    this.#unfollow ??= this.#follow(() => queueMicrotask(() => this.#offer([])))
     return () => {
+      if (waiter.wake === undefined) return
       waiter.wake = undefined
-      while (!queue.waiters.isEmpty() && queue.waiters.peekFront()?.wake === undefined) queue.waiters.shift()
-      if (queue.waiters.isEmpty() && queues.get(key) === queue) queues.delete(key)
-      if (this.#shared.size + this.#pinned.size > 0) return
+      while (!waiters.isEmpty() && waiters.peekFront()?.wake === undefined) waiters.shift()
+      if (waiters.isEmpty()) queues.splice(queues.indexOf(queue), 1)
+      if (queues.length === 0) group.queues.delete(place)
+      if (group.queues.size === 0 && this.#groups.get(selector) === group) this.#groups.delete(selector)
+      if (this.#groups.size > 0) return
       this.#unfollow?.()
       this.#unfollow = undefined
     }
   }
 
-  /** Gives the free slots of an instance to the calls that have waited longest for it. Each one ends its wait when it is woken. */
-  #offer(id: string): void {
-    while (!this.#full.has(id)) {
-      let next = this.#pinned.get(id)?.waiters.peekFront()
-      let free: LookupHit | undefined
-      for (const [selector, { waiters }] of this.#shared) {
-        const hit = selector.takers().get(id)
-        const first = hit && firstFor(id, waiters)
-        if (first !== undefined && first.order < (next?.order ?? Infinity)) [next, free] = [first, hit]
+  /** Gives away the free slots of these instances. A call that is sent can change the lookups, as the trial of an outlier does. */
+  #offer(ids: readonly string[]): void {
+    const left = [...ids, ...this.#review()]
+    for (let id; (id = left.pop()) !== undefined;)
+      if (!this.#full.has(id) && this.#wakeFirstFor(id)) left.push(id, ...this.#review())
+  }
+
+  /** Returns false if no call waits for this instance. One that can use no other chooses again, because its key may have moved. */
+  #wakeFirstFor(id: string): boolean {
+    let next: Waiter | undefined
+    let free: LookupHit | undefined
+    for (const [selector, { queues }] of this.#groups) {
+      const hit = selector.takers().get(id)
+      for (const place of hit === undefined ? [id] : [id, ANY]) {
+        for (const { avoided, waiters } of queues.get(place) ?? []) {
+          const first = waiters.peekFront()
+          if (first !== undefined && first.order < (next?.order ?? Infinity) && !avoided.includes(id))
+            [next, free] = [first, place === ANY ? hit : undefined]
+        }
       }
-      if (next === undefined) return
-      next.wake?.(free)
     }
+    next?.wake?.(free)
+    return next !== undefined
   }
 
-  #review(selector: CallSelector, queue: Queue): void {
-    const takers = selector.takers()
-    if (takers === queue.takers) return
-    queue.takers = takers
-    // A retry may have only instances left that it has tried.
-    chooseAgain(queue, ({ avoided }) => takers.size === 0 || avoided.length > 0)
-    for (const id of takers.keys()) this.#offer(id)
-  }
-
-  #reviewAll(): void {
-    for (const [selector, queue] of [...this.#shared]) this.#review(selector, queue)
-    for (const [id, queue] of [...this.#pinned]) {
-      const takers = queue.waiters.peekFront()?.selector.takers() ?? queue.takers
-      if (takers === queue.takers) continue
-      queue.takers = takers
-      chooseAgain(queue, ({ avoided }) => !takers.has(id) || avoided.length > 0)
+  /** Lets the calls choose again whose lookups have other instances. Returns the ids of those that may have a slot for one. */
+  #review(): Iterable<string> {
+    const outdated: Waiter[][] = []
+    for (const [selector, group] of this.#groups) {
+      const before = group.takers
+      group.takers = selector.takers()
+      if (haveSameIds(before, group.takers)) continue
+      this.#groups.delete(selector)
+      for (const { waiters } of [...group.queues.values()].flat()) outdated.push(waiters.toArray())
     }
+    if (outdated.length === 0) return []
+    this.#isReviewing = true
+    for (const waiter of outdated.flat().toSorted((a, b) => a.order - b.order)) waiter.wake?.(undefined)
+    this.#isReviewing = false
+    const places = [...this.#groups.values()].flatMap(({ takers, queues }) => [
+      ...takers.keys(),
+      ...queues.keys(),
+    ])
+    return new Set(places.filter((place) => place !== ANY))
   }
 }
+
+/** Cheap near both ends. A new call belongs at the back, and one that has waited before near the front. */
+function insert(waiters: Denque<Waiter>, waiter: Waiter): void {
+  let [from, to] = [0, waiters.length]
+  while (from < to) {
+    const middle = (from + to) >>> 1
+    if ((waiters.peekAt(middle)?.order ?? 0) < waiter.order) from = middle + 1
+    else to = middle
+  }
+  if (from === waiters.length) waiters.push(waiter)
+  else waiters.splice(from, 0, waiter)
+}
+
+const haveSameIds = (a: Takers, b: Takers): boolean =>
+  a === b || (a.size === b.size && [...a.keys()].every((id) => b.has(id)))
 
 /** A retry is pinned if it has had to go to another version or zone. */
 function isPinned({ selector, avoided }: Wish): boolean {
@@ -139,16 +181,5 @@ function isPinned({ selector, avoided }: Wish): boolean {
   )
 }
 
-function firstFor(id: string, waiters: Denque<Waiter>): Waiter | undefined {
-  for (let at = 0; ; at++) {
-    const waiter = waiters.peekAt(at)
-    if (waiter === undefined || (waiter.wake !== undefined && !waiter.avoided.includes(id))) return waiter
-  }
-}
-
-/** Wakes the calls at the front of a queue for which this holds. */
-function chooseAgain({ waiters }: Queue, holds: (waiter: Waiter) => boolean): void {
-  const woken: Waiter[] = []
-  for (let waiter; (waiter = waiters.peekAt(woken.length)) !== undefined && holds(waiter);) woken.push(waiter)
-  for (const { wake } of woken) wake?.(undefined)
-}
+const queueIn = (queues: readonly Queue[] | undefined, ids: readonly string[]): Queue | undefined =>
+  queues?.find(({ avoided }) => avoided.length === ids.length && avoided.every((id) => ids.includes(id)))

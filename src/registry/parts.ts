@@ -76,6 +76,7 @@ export class RegistryParts {
       changed: (service, instance, isOutlier) =>
         line.avoid({ kind: isOutlier ? 'outlier' : 'outlier_ended', service, instance }),
       touched: (service) => index.touch(service),
+      rerouted: () => this.lookups.tellFollowers(),
     })
     const blame = new Blame(this.calls, options.outliers, log, (node) => tracker.silenceOf(node))
     this.calls.listener = blame

@@ -56,6 +56,8 @@ interface CallSharesParts {
   readonly records: CallRecords
   /** `reduction.isOutlier` of a record has changed. */
   readonly changed: (record: CallRecord) => void
+  /** Other instances have a reduced share than before. */
+  readonly rerouted?: (() => void) | undefined
   /** See `CallListener.reducing`. */
   readonly reducing: (service: string) => void
 }
@@ -228,8 +230,9 @@ export class CallShares {
       Object.assign(service, { reducedSince: records.results, reducedAt: now, lowestShare: STEP })
     for (const [record, share] of shares) this.#setShare(record, share, service.lowestShare)
     const reduced = [...shares.keys()].filter(({ reduction }) => reduction !== undefined).map(({ id }) => id)
-    if (reduced.length !== service.reduced.size || !reduced.every((id) => service.reduced.has(id)))
-      service.reduced = new Set(reduced)
+    if (reduced.length === service.reduced.size && reduced.every((id) => service.reduced.has(id))) return
+    service.reduced = new Set(reduced)
+    this.#parts.rerouted?.()
   }
 
   /** @param lowest - it gets at least this share, whatever is planned */

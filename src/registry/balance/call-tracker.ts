@@ -33,6 +33,8 @@ interface CallTrackerParts {
   readonly changed: (service: string, instance: string, isOutlier: boolean) => void
   /** The pause of an instance has begun or ended, but it stays an outlier, because it has almost no share. */
   readonly touched?: (service: string) => void
+  /** Calls may go to other instances than before, although no instance has become an outlier or has ceased to be one. */
+  readonly rerouted?: () => void
   /** Whether a service has no instances. Default: all have some. */
   readonly isGone?: (service: string) => boolean
   /** Whether a node is suspected or down. Default: none is. */
@@ -64,7 +66,7 @@ export class CallTracker implements Outliers {
     const changed = (record: CallRecord): void => this.#announce(record)
     const records = (this.#records = new CallRecords({ clock, rules, changed }))
     const reducing = (service: string): void => this.listener?.reducing(service)
-    this.shares = new CallShares({ clock, rules, records, changed, reducing })
+    this.shares = new CallShares({ clock, rules, records, changed, reducing, rerouted: parts.rerouted })
     this.#breaker = new Breaker(rules, records, this.recent, this.keys)
     this.paused = {
       get outliers() {
@@ -233,7 +235,10 @@ export class CallTracker implements Outliers {
 
   #announce({ id, name, timer, reduction }: CallRecord): void {
     const isOutlier = timer !== undefined || reduction?.isOutlier === true
-    if (isOutlier === this.#outliers.has(id)) return this.#parts.touched?.(name)
+    if (isOutlier === this.#outliers.has(id)) {
+      this.#parts.touched?.(name)
+      return this.#parts.rerouted?.()
+    }
     if (isOutlier) this.#outliers.add(id)
     else this.#outliers.delete(id)
     this.#parts.changed(name, id, isOutlier)

@@ -199,6 +199,10 @@ export class Lookups implements Observer {
     }
     this.#pool.forget(steps)
     this.#waiters.wake(steps)
+    this.tellFollowers()
+  }
+
+  tellFollowers(): void {
     for (const onChange of this.#followers) onChange()
   }
 
