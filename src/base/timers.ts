@@ -7,7 +7,7 @@ import { outsideRequests } from './context.ts'
 
 const real = { ...timers }
 
-/** For a limit on the program's own code. A test that runs all its fake timers at once must not reach it before its mock has answered. */
+/** Those of Node, also if a test fakes the global ones. */
 export const realTimers: Pick<typeof timers, 'setTimeout' | 'clearTimeout'> = real
 
 /** Resolves in a later turn of the event loop, also if a test fakes the timers. */

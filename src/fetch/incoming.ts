@@ -49,6 +49,10 @@ export class Incoming implements CallHandler {
     return this.#isComplete
   }
 
+  get isRead(): boolean {
+    return this.#isComplete && this.#bytes === 0
+  }
+
   /** All bytes that have arrived since the last call, in a buffer of their own. Undefined at the end. */
   async read(): Promise<Uint8Array | undefined> {
     if (this.#bytes === 0 && !this.#isComplete && this.#failure === undefined)

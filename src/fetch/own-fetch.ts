@@ -10,7 +10,8 @@ import { bodyOf, codingsIn, MAX_CODINGS, responseOf } from './response.ts'
 import type { Route } from './route.ts'
 
 /** One response of a call, which may be a redirect. */
-interface Answer extends Head {
+interface Answer {
+  readonly head: Head
   readonly toResponse: (facts: Parameters<typeof responseOf>[2]) => Response
   readonly discard: () => void
 }
@@ -38,7 +39,7 @@ export async function ownFetch(route: Route, first: URL, init: RequestInit): Pro
   for (let redirects = 0, mayRepeat = true; ;) {
     signal?.throwIfAborted()
     const answer = await ask(route, url, request, signal)
-    const { status, statusText, headers } = answer
+    const { status, statusText, headers } = answer.head
     const isRedirect =
       REDIRECTS.includes(status) && redirect !== 'manual' && (redirect === 'error' || 'location' in headers)
     const isMisdirected: boolean = status === 421 && mayRepeat && !isStream(request.body)
@@ -56,7 +57,7 @@ export async function ownFetch(route: Route, first: URL, init: RequestInit): Pro
     if (status === 407) throw networkError('proxy authentication required')
     if (redirect === 'error') throw networkError('unexpected redirect')
     if (redirects++ === MAX_REDIRECTS) throw networkError('redirect count exceeded')
-    const next = locationOf(answer, url)
+    const next = locationOf(answer.head, url)
     request = redirected(request, status, next.origin === url.origin)
     url = next
   }
@@ -97,7 +98,7 @@ async function ask(
   const head = await incoming.head
   const hasBody = method !== 'HEAD' && !WITHOUT_BODY.includes(head.status)
   return {
-    ...head,
+    head,
     discard: () => incoming.discard(),
     toResponse(facts) {
       const isRefused = hasBody && codingsIn(head.headers['content-encoding']).length > MAX_CODINGS
@@ -134,9 +135,7 @@ async function askHost(
     size: ({ length }: Uint8Array) => length,
   })
   return {
-    status,
-    statusText,
-    headers: Object.fromEntries(headers),
+    head: { status, statusText, headers: Object.fromEntries(headers) },
     discard: () => void body?.cancel().catch(() => undefined),
     toResponse: (facts) =>
       responseOf(body?.pipeThrough(ahead, { signal: ofBody.signal }) ?? null, headers, facts),

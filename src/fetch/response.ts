@@ -6,43 +6,37 @@ import type { Head, Incoming } from './incoming.ts'
 /** What the constructor of `Response` does not take, or not with every value that a server can send. */
 type Facts = Pick<Response, 'type' | 'url' | 'redirected' | 'status' | 'statusText'>
 
-const FACTS = Symbol('facts')
-
-const withFacts = (response: Response, facts: Facts): Response =>
-  Object.defineProperty(Object.setPrototypeOf(response, prototypeOver(response)) as Response, FACTS, {
-    value: facts,
-  })
-
-const prototypes = new WeakMap<object, object>()
+type Fetched = new (body: ReadableStream | null, facts: Facts) => Response
 
 /** One for each class, because a framework may replace the global `Response`. */
-function prototypeOver(response: Response): object {
-  const base = Object.getPrototypeOf(response) as Response
-  if (prototypes.has(base)) return prototypes.get(base) as object
-  const factsOf = (own: unknown): Facts => (own as { [FACTS]: Facts })[FACTS]
-  const own = {
-    __proto__: base,
-    get type() {
-      return factsOf(this).type
-    },
-    get url() {
-      return factsOf(this).url
-    },
-    get redirected() {
-      return factsOf(this).redirected
-    },
-    get status() {
-      return factsOf(this).status
-    },
-    get statusText() {
-      return factsOf(this).statusText
-    },
-    clone() {
-      return withFacts(base.clone.call(this), factsOf(this))
-    },
+const classes = new WeakMap<typeof Response, Fetched>()
+
+function classOver(Base: typeof Response): Fetched {
+  const facts = Symbol('facts')
+  const factsOf = (response: object): Facts | undefined => Reflect.get(response, facts) as Facts | undefined
+  // The types declare the getters and `clone` as fields.
+  class Own extends (Base as new (...args: unknown[]) => object) {
+    constructor(body: ReadableStream | null, given: Facts) {
+      super(body, given.status === 200 ? undefined : { status: Math.min(given.status, 599) })
+      Reflect.set(this, facts, given)
+    }
+
+    clone(): Response {
+      const copy = Object.assign(Base.prototype.clone.call(this), { [facts]: factsOf(this) })
+      return Object.setPrototypeOf(copy, Own.prototype) as Response
+    }
   }
-  prototypes.set(base, own)
-  return own
+  for (const name of ['type', 'url', 'redirected', 'status', 'statusText'] as const)
+    Object.defineProperty(Own.prototype, name, {
+      configurable: true,
+      // The constructor of `Response` reads the status.
+      get(this: object): unknown {
+        return factsOf(this)?.[name] ?? Reflect.get(Base.prototype, name, this)
+      },
+    })
+  Own.prototype.constructor = Base
+  classes.set(Base, Own as never)
+  return Own as never
 }
 
 /** Returns a `Response` of the platform that looks like one from its `fetch`. */
@@ -51,15 +45,13 @@ export function responseOf(
   headers: Iterable<readonly [string, unknown]>,
   facts: Facts,
 ): Response {
-  const response = new Response(
-    body,
-    facts.status === 200 ? undefined : { status: Math.min(facts.status, 599) },
-  )
+  const response = new (classes.get(Response) ?? classOver(Response))(body, facts)
+  const own = response.headers
   for (const [name, values] of headers) {
-    if (typeof values === 'string') response.headers.append(name, values)
-    else for (const value of values as readonly string[]) response.headers.append(name, value)
+    if (typeof values === 'string') own.append(name, values)
+    else for (const value of values as readonly string[]) own.append(name, value)
   }
-  return withFacts(response, facts)
+  return response
 }
 
 /** A body that nobody can read any longer must not keep its connection. */
@@ -75,8 +67,8 @@ export function bodyOf(incoming: Incoming, { headers }: Head): ReadableStream {
     },
     async pull(controller) {
       const bytes = decoded === undefined ? await incoming.read() : (await decoded.next()).value
-      if (bytes === undefined) close(controller)
-      else controller.enqueue(decoded === undefined ? bytes : new Uint8Array(bytes))
+      if (bytes !== undefined) controller.enqueue(decoded === undefined ? bytes : new Uint8Array(bytes))
+      if (bytes === undefined || (decoded === undefined && incoming.isRead)) close(controller)
     },
     cancel: incoming.cancel,
   })

@@ -202,6 +202,9 @@ const TABLE: readonly (readonly [
       next: [({ selector }) => selector.next('key')],
       acquire: [({ selector }) => selector.acquire('key')],
       all: NONE,
+      choose: NONE,
+      pickOf: NONE,
+      takers: NONE,
     },
   ],
   [
