@@ -17,10 +17,11 @@ import { publish } from './record/publish.ts'
 import { medianOf } from './runs.ts'
 import { expectEqual } from './services.ts'
 
-// The proxy beside its last release, nginx and bare httpxy, each with one process, before the same server. Then a storm.
+// The proxy beside its last release, nginx and bare httpxy before the same server. Then a storm.
 
-const ROUNDS = 7
-const STORM_ROUNDS = 3
+const ROUNDS = 3
+/** Of each proxy in Node. Two processes with the same code can differ by a fifth. */
+const PROCESSES = 3
 const STORM_SECONDS = 2
 const UNITS: Readonly<Record<string, number>> = { us: 1, ms: 1_000, s: 1_000_000 }
 
@@ -89,8 +90,8 @@ async function compareStorm(url: string, proxy: Worker, writer: Worker): Promise
   const calm: Sample[] = []
   const storm: Sample[] = []
   // This opens the connections, and lets Node compile the code that receives changes.
-  for (let round = 0; round < STORM_ROUNDS; round++) await measure(STORM_SECONDS * 1_000)
-  for (let round = 0; round < STORM_ROUNDS; round++) {
+  for (let round = 0; round < ROUNDS; round++) await measure(STORM_SECONDS * 1_000)
+  for (let round = 0; round < ROUNDS; round++) {
     calm.push(await measure(0))
     storm.push(await measure(STORM_SECONDS * 1_000))
   }
@@ -120,20 +121,19 @@ async function measureOnce({ url, worker }: Contender) {
   return { perSecond, cpuUs: ((await cpuUs()) - before) / requests, us: (await load(url, 1)).p50Us }
 }
 
-/** The first one is the server itself, and the last one has the ratios 1. */
+/** The first one is the server itself, and the last one has the ratios 1. Those with the same name share a row. */
 async function compareProxies(contenders: readonly Contender[]): Promise<void> {
   for (const { url } of contenders) {
     const { length } = await (await fetch(url)).text()
     expectEqual(`the length of the answer of ${url}`, length, CASES['a small GET'].answerBytes)
     await load(url, 32, 3)
   }
-  const samples = contenders.map((each) => ({
-    ...each,
-    runs: [] as Awaited<ReturnType<typeof measureOnce>>[],
-  }))
+  const samples = new Map(
+    contenders.map(({ name }) => [name, [] as Awaited<ReturnType<typeof measureOnce>>[]]),
+  )
   for (let round = 0; round < ROUNDS; round++)
-    for (const sample of samples) sample.runs.push(await measureOnce(sample))
-  const medians = samples.map(({ name, runs }) => ({
+    for (const contender of contenders) samples.get(contender.name)?.push(await measureOnce(contender))
+  const medians = [...samples].map(([name, runs]) => ({
     name,
     perSecond: medianOf(runs, (run) => run.perSecond),
     cpuUs: medianOf(runs, (run) => run.cpuUs),
@@ -165,22 +165,27 @@ async function compare(): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'rollcall-nginx-'))
   const nginx = await startNginx(address, folder)
   try {
-    const [httpxy, earlier, proxy] = [workers.spawn(), workers.spawn(), workers.spawn()]
-    const url = await proxy.ask('rollcallProxy', project, cluster)
-    await compareProxies([
+    const contenders: Contender[] = [
       { name: 'no proxy', url: address },
       { name: 'nginx', url: nginx.url },
-      { name: 'httpxy', url: await httpxy.ask('httpxyProxy', address), worker: httpxy },
-      {
-        name: `rollcall ${version}`,
-        url: await earlier.ask('rollcallProxy', released, cluster),
-        worker: earlier,
-      },
-      { name: 'rollcall', url, worker: proxy },
-    ])
-    // It would share the cores to receive the changes of the storm.
-    await earlier.kill()
+    ]
+    const starts: Readonly<Record<string, (worker: Worker) => Promise<string>>> = {
+      httpxy: (worker) => worker.ask('httpxyProxy', address),
+      [`rollcall ${version}`]: (worker) => worker.ask('rollcallProxy', released, cluster),
+      rollcall: (worker) => worker.ask('rollcallProxy', project, cluster),
+    }
+    for (let count = 0; count < PROCESSES; count++) {
+      for (const [name, start] of Object.entries(starts)) {
+        const worker = workers.spawn()
+        contenders.push({ name, url: await start(worker), worker })
+      }
+    }
+    await compareProxies(contenders)
+    // They would share the cores to receive the changes of the storm.
+    for (const { worker } of contenders) await worker?.kill()
 
+    const proxy = workers.spawn()
+    const url = await proxy.ask('rollcallProxy', project, cluster)
     const writer = workers.spawn()
     await writer.ask('prepareStorm', project, cluster)
     await compareStorm(url, proxy, writer)

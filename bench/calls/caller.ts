@@ -1,4 +1,5 @@
 import { serve } from '../../test/processes/child-protocol.ts'
+import { importBuilt } from './built.ts'
 import { CASES, type Case, type CaseName } from './cases.ts'
 import { CLIENTS, type ClientName, type Send, type Target } from './clients.ts'
 
@@ -27,7 +28,10 @@ async function measure(work: () => Promise<number>): Promise<Turn> {
 
 const commands = {
   async open(client: ClientName, target: Target): Promise<void> {
-    send = await CLIENTS[client](target)
+    // Also for the clients that need no node. A large download costs more in a process that has one, with any client.
+    const registry = await (await importBuilt(target.project, 'index')).createRegistry(target.cluster)
+    await registry.waitFor('web', undefined, { timeoutMs: 60_000 })
+    send = await CLIENTS[client](target, registry)
   },
 
   callFor: (name: CaseName, ms: number): Promise<Turn> =>

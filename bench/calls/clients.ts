@@ -22,12 +22,6 @@ const WEB = { name: 'web', version: '1.0.0' }
 const initOf = ({ body }: Case): { method?: 'POST'; body?: string } =>
   body === undefined ? {} : { method: 'POST', body }
 
-async function join({ project, cluster }: Target): Promise<Registry> {
-  const registry = await (await importBuilt(project, 'index')).createRegistry(cluster)
-  await registry.waitFor(WEB.name, undefined, { timeoutMs: 60_000 })
-  return registry
-}
-
 export const CLIENTS = {
   async fetch({ address, connections }): Promise<Send> {
     if (connections === undefined)
@@ -37,22 +31,21 @@ export const CLIENTS = {
       (await fetch(address + request.path, { ...initOf(request), dispatcher })).arrayBuffer()
   },
 
-  async createClient(target): Promise<Send> {
-    const { project, connections } = target
+  async createClient({ project, connections }, registry): Promise<Send> {
     const { createClient } = await importBuilt(project, 'service/index')
     const options = connections === undefined ? {} : { pool: { connections }, deadlineMs: 120_000 }
-    const web = createClient(await join(target), WEB, options)
+    const web = createClient(registry, WEB, options)
     return async (request) => (await web(request.path, initOf(request))).arrayBuffer()
   },
 
-  async createFetch(target): Promise<Send> {
-    const call = (await importBuilt(target.project, 'fetch/index')).createFetch(await join(target))
+  async createFetch({ project }, registry): Promise<Send> {
+    const call = (await importBuilt(project, 'fetch/index')).createFetch(registry)
     return async (request) => (await call(`service://web${request.path}`, initOf(request))).arrayBuffer()
   },
 
-  async dispatcher(target): Promise<Send> {
+  async dispatcher({ project }, registry): Promise<Send> {
     const undici = await import('undici')
-    const dispatcher = (await importBuilt(target.project, 'fetch/index')).dispatcher(await join(target))
+    const dispatcher = (await importBuilt(project, 'fetch/index')).dispatcher(registry)
     return async (request) =>
       (
         await undici.request(`http://web.rollcall${request.path}`, { ...initOf(request), dispatcher })
@@ -76,6 +69,6 @@ export const CLIENTS = {
     const { default: ky } = await import('ky')
     return (request) => ky(address + request.path, initOf(request)).arrayBuffer()
   },
-} satisfies Record<string, (target: Target) => Promise<Send>>
+} satisfies Record<string, (target: Target, registry: Registry) => Promise<Send>>
 
 export type ClientName = keyof typeof CLIENTS
