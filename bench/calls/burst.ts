@@ -1,5 +1,5 @@
 import { publish } from '../record/publish.ts'
-import { sideBySide } from './side-by-side.ts'
+import { sideBySide, type Row } from './side-by-side.ts'
 
 /** In each turn. */
 const CALLS = 20_000
@@ -9,11 +9,10 @@ export async function burst(): Promise<void> {
   const table = await sideBySide({
     clients: ['fetch', 'createClient'],
     options: { connections: 64 },
-    rows: {
-      'in a burst of 1,000': (caller) => caller.ask('burst', 1_000, CALLS),
-      'in a burst of 20,000': (caller) => caller.ask('burst', 20_000, CALLS),
-    },
-    warmUps: 1,
+    rows: [1_000, 20_000].map((size) => {
+      const turn: Row['turn'] = (caller) => caller.ask('burst', size, CALLS)
+      return { name: `in a burst of ${size.toLocaleString('en')}`, warmUp: turn, turn }
+    }),
     turns: 1,
   })
   publish('calls burst', table)

@@ -26,6 +26,16 @@ async function measure(work: () => Promise<number>): Promise<Turn> {
   return { calls, cpuMs: (user + system) / 1_000 }
 }
 
+const callWhile = (request: Case, goesOn: (calls: number) => boolean): Promise<Turn> =>
+  measure(async () => {
+    let calls = 0
+    const caller = async (): Promise<void> => {
+      for (; goesOn(calls); calls++) await call(request)
+    }
+    await Promise.all(Array.from({ length: request.callers }, caller))
+    return calls
+  })
+
 const commands = {
   async open(client: ClientName, target: Target): Promise<void> {
     // Also for the clients that need no node. A large download costs more in a process that has one, with any client.
@@ -34,16 +44,12 @@ const commands = {
     send = await CLIENTS[client](target, registry)
   },
 
-  callFor: (name: CaseName, ms: number): Promise<Turn> =>
-    measure(async () => {
-      const [request, endAt] = [CASES[name], performance.now() + ms]
-      let calls = 0
-      const caller = async (): Promise<void> => {
-        for (; performance.now() < endAt; calls++) await call(request)
-      }
-      await Promise.all(Array.from({ length: request.callers }, caller))
-      return calls
-    }),
+  warmUp: (name: CaseName): Promise<Turn> => callWhile(CASES[name], (calls) => calls < CASES[name].warmUps),
+
+  callFor(name: CaseName, ms: number): Promise<Turn> {
+    const endAt = performance.now() + ms
+    return callWhile(CASES[name], () => performance.now() < endAt)
+  },
 
   /** Starts `size` small GETs at once, and repeats that until it has made `calls`. */
   burst: (size: number, calls: number): Promise<Turn> =>

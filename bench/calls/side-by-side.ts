@@ -8,14 +8,18 @@ import type { ClientName, Target } from './clients.ts'
 
 type Caller = ReturnType<Fleet<CallerCommands>['spawn']>
 
-export interface Comparison {
+export interface Row {
+  readonly name: string
+  readonly warmUp: (caller: Caller) => Promise<unknown>
+  readonly turn: (caller: Caller) => Promise<Turn>
+}
+
+interface Comparison {
   /** The first one has the ratio 1. */
   readonly clients: readonly ClientName[]
   readonly options?: Pick<Target, 'connections'>
-  /** One turn of a client, for each row of the table. */
-  readonly rows: Readonly<Record<string, (caller: Caller) => Promise<Turn>>>
-  /** Turns of each client before those that count. */
-  readonly warmUps: number
+  readonly rows: readonly Row[]
+  /** Of each client, in each row. */
   readonly turns: number
 }
 
@@ -25,14 +29,14 @@ const RUNS = 3
 /** The CPU of each caller for one call, ms. The speed of a machine drifts, so they take turns. */
 async function takeTurns(
   callers: readonly Caller[],
-  turn: (caller: Caller) => Promise<Turn>,
-  { warmUps, turns }: Comparison,
+  { warmUp, turn }: Row,
+  turns: number,
 ): Promise<number[]> {
+  for (const caller of callers) await warmUp(caller)
   const sums = callers.map((caller) => ({ caller, calls: 0, cpuMs: 0 }))
-  for (let round = -warmUps; round < turns; round++) {
+  for (let round = 0; round < turns; round++) {
     for (const sum of sums) {
       const { calls, cpuMs } = await turn(sum.caller)
-      if (round < 0) continue
       sum.calls += calls
       sum.cpuMs += cpuMs
     }
@@ -42,11 +46,11 @@ async function takeTurns(
 
 /** A table of the CPU that each client needs for one call to the same server, and of its ratio to the first client. */
 export async function sideBySide(comparison: Comparison): Promise<string> {
-  const { clients, options } = comparison
+  const { clients, options, turns } = comparison
   const project = await projectWithPackage()
   const fleet = new Fleet<CallerCommands>(await bundled(new URL('./caller.ts', import.meta.url)))
   const { cluster, address, end } = await startBackend()
-  const rows = Object.entries(comparison.rows).map(([name, turn]) => ({ name, turn, runs: [] as number[][] }))
+  const rows = comparison.rows.map((row) => ({ ...row, runs: [] as number[][] }))
   try {
     for (let run = 0; run < RUNS; run++) {
       const callers = await Promise.all(
@@ -56,7 +60,7 @@ export async function sideBySide(comparison: Comparison): Promise<string> {
           return caller
         }),
       )
-      for (const { turn, runs } of rows) runs.push(await takeTurns(callers, turn, comparison))
+      for (const row of rows) row.runs.push(await takeTurns(callers, row, turns))
       await Promise.all(callers.map((caller) => caller.kill()))
     }
   } finally {
