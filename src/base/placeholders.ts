@@ -19,7 +19,7 @@ const REFERENCES = [
   // ./file, C:\file, /folder/file
   /^(?:\.\.?|~|[A-Z]:)[/\\][a-z\d ./\\_-]+$|^\/[a-z]{3,}\/[a-z\d./_-]+$/,
   // change-me, your-secret-here
-  /^(?=[\w .!-]+$).*(?:(?:change|replace)[ _-]?(?:me|this)|placeholder|(?:secret|token|key)[ _-](?:goes[ _-])?here)/i,
+  /^(?=[\w .!-]+$).*(?:(?<![a-z])(?:change|replace)[ _-]?(?:me|this)|placeholder|(?:secret|token|key)[ _-](?:goes[ _-])?here)/i,
 ]
 
 /** `SOME_NAME`, `folder/file`, `./File` and `<Name 2>`. A short random key can look the same, so these also need a telling word. */

@@ -3,6 +3,7 @@ import { HIDDEN_KEY, mayBeKey } from '../base/key-or-name.ts'
 import type { AttachOptions } from '../console/client/attach.ts'
 import { attachWith } from '../console/client/attach.ts'
 import { call } from '../console/client/call.ts'
+import { warnOfUnknownVariables } from '../settings/variable-names.ts'
 import { findSocket, socketOf } from './find-socket.ts'
 import { queryConsole } from './query-console.ts'
 import type { CallNode } from './targets.ts'
@@ -21,11 +22,14 @@ export async function run(args: readonly string[], streams: Streams): Promise<Ex
   const printer = new Printer(streams, args.includes('--json'))
   let exit: Exit = EXIT.ok
   let remote: RemoteNode | undefined
+  const warn = (message: string): void => printer.printWarning(message)
   const program = buildProgram({
     queryConsole: async (query, path) => {
+      warnOfUnknownVariables(process.env, warn)
       exit = await queryConsole(await callerOf(remote, path, printer), query, printer)
     },
     attach: async (target) => {
+      warnOfUnknownVariables(process.env, warn)
       exit = await runSession(
         await (target === undefined ? findSocket() : socketOf(target, printer)),
         streams,
@@ -43,7 +47,7 @@ export async function run(args: readonly string[], streams: Streams): Promise<Ex
     },
   })
   program.hook('preAction', (_program, command) => {
-    remote = remoteNodeOf(command, process.env, (message) => printer.printWarning(message))
+    remote = remoteNodeOf(command, process.env, warn)
   })
   for (const each of [program, ...program.commands.flatMap((command) => [command, ...command.commands])]) {
     each.configureOutput({ writeOut: (text) => void streams.output.write(text), writeErr: () => undefined })

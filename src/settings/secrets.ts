@@ -75,11 +75,12 @@ function parseList(text: string): readonly string[] | undefined {
 
 const QUOTED_OR_ENCODED = /"[^"]*"|'[^']*'|[“„][^“”]*[“”]|‘[^’]*’|[\w+/=-]{16,}/g
 
-/** Only keys, brackets and separators, or a key in hex beside a separator. A separator alone says nothing: passwords have them. */
+/** Only keys with brackets and separators, or a key in hex beside a separator. A separator alone says nothing: passwords have them. */
 function resemblesList(text: string): boolean {
-  const rest = text.replaceAll(/\\[rn]|\\(?=")/g, ' ').replaceAll(QUOTED_OR_ENCODED, '')
-  const hasOnlyKeys = /^[\s,;|[\]{}()-]*$/.test(rest) && !/^[\w+/=-]*$/.test(text)
-  return hasOnlyKeys || /[\da-f]{32}[\s,;|:]|[\s,;|:][\da-f]{32}/i.test(text)
+  const between = text.replaceAll(/\\[rn]|\\(?=")/g, ' ').split(QUOTED_OR_ENCODED)
+  const hasStructure = between.length > 2 || /["'\s]|^[[{(].*[\]})]$/.test(text)
+  if (hasStructure && /^[\s,;|[\]{}()-]*$/.test(between.join(''))) return true
+  return /^\[\s*".*"\s*\]$|[\da-f]{32}[\s,;|:]|[\s,;|:][\da-f]{32}/is.test(text)
 }
 
 function secretOf(keys: readonly Key[], source: Source): SecretOptions['secret'] {

@@ -1,4 +1,4 @@
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { EXIT, EXIT_MEANINGS } from '../../src/cli/exit.ts'
 import { buildProgram } from '../../src/cli/program.ts'
 import { LIBRARY_VERSION } from '../../src/base/version.ts'
@@ -146,3 +146,12 @@ test.each(['agent', 'proxy', 'docker'])(
     expect(runAgent.mock.lastCall?.[0].registry).toMatchObject({ zone: 'a', allowAnyone: true })
   },
 )
+
+test.each([
+  ['ROLLCALL_ULR', ['nodes', '--socket', '/no/such.sock']],
+  ['ROLLCALL_URI', ['console', '/no/such.sock']],
+])('the unknown variable %s gets a warning from %j', async (name, args) => {
+  vi.stubEnv(name, 'http://127.0.0.1:7780')
+  onTestFinished(() => void vi.unstubAllEnvs())
+  expect((await runCommand(args)).errors).toMatch(new RegExp(`${name} is unknown.*ROLLCALL_URL`, 's'))
+})

@@ -151,6 +151,7 @@ test.each([
   '["A", "short"]',
   '[\n"A",\n"B, and more words"\n]',
   '["A", "B\\u0021"]',
+  '["A", "B\\"s"]',
   'ROLLCALL_SECRET=A,B',
 ])('the list %j is refused, with the form to write', (form) => {
   for (const pair of PAIRS) {
@@ -158,6 +159,11 @@ test.each([
     expect(reading).toThrow(/^The variable NAME(?:, line 1,)? looks like a list. Write \["first", "second"\]/)
   }
 })
+
+test.each([')wAq2pcOsWicvE-pueig', 'z+s9CcuxWK6Ff3t5odf1a5F3f0SeWf2{', 'exchange-merchant-cluster-7f3a9c1d'])(
+  'the password %s is one secret',
+  (secret) => expect(readSecretVariable('NAME', secret, expect.unreachable)).toEqual({ secret }),
+)
 
 test.each([`${KEY},short`, `old:${NEXT}`])('a key in hex beside a separator is refused: %j', (text) => {
   expect(() => readSecretVariable('NAME', text, expect.unreachable)).toThrow('looks like a list')
