@@ -4,6 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { CALL_CHANNELS, type CallEvent, type RequestOptions } from '../../src/fetch/index.ts'
 import type { Explanation } from '../../src/index.ts'
 import { CallTracker } from '../../src/registry/balance/call-tracker.ts'
+import { FailedKeys } from '../../src/registry/balance/failed-keys.ts'
 import { Selector } from '../../src/registry/lookup/selector.ts'
 import { effort } from '../support/effort.ts'
 import { onStage, type Call, type Server, type Stage } from './queue-stage.ts'
@@ -30,6 +31,8 @@ class Model {
   readonly #sent: (readonly [Call, Server])[] = []
   /** For each call that waited at the last check. */
   #couldUse = new Map<Call, Server[]>()
+  /** For each key, the number of calls when it was last seen away from its usual instance. */
+  readonly #movedAt = new Map<unknown, number>()
 
   constructor(stage: Stage, connections: number) {
     this.#stage = stage
@@ -45,15 +48,31 @@ class Model {
         attempts.map(({ instance }) => instance.id),
       )
     }
+    const avoidedBy = Reflect.get(FailedKeys.prototype, 'avoidedBy')
+    const movedAt = this.#movedAt
+    const spy = vi.spyOn(FailedKeys.prototype, 'avoidedBy').mockImplementation(function (
+      this: FailedKeys,
+      name,
+      key,
+    ) {
+      const avoided = avoidedBy.call(this, name, key)
+      if (avoided !== undefined) movedAt.set(key, stage.calls.length)
+      return avoided
+    })
+    onTestFinished(() => spy.mockRestore())
     subscribe(CALL_CHANNELS.attempt, onAttempt)
     onTestFinished(() => void unsubscribe(CALL_CHANNELS.attempt, onAttempt))
   }
 
+  #selectorOf({ options: { balance, zone } }: Call) {
+    return this.#stage.caller.registry.lookups.selectorOfCalls('Web', undefined, { balance, zone })
+  }
+
   /** The running servers whose free slot the call must take. A retry may take others too, if it has tried all of these. */
   #serversOf(call: Call): Server[] {
-    const { balance, zone, key } = call.options
+    const { balance, key } = call.options
     const { caller, servers } = this.#stage
-    const selector = caller.registry.lookups.selectorOfCalls('Web', undefined, { balance, zone })
+    const selector = this.#selectorOf(call)
     const tried = this.#tried.get(call) ?? []
     const isPinned = balance === 'hash' || balance === 'first'
     // An instance with a reduced share is the first one only for that share of the calls.
@@ -63,6 +82,8 @@ class Model {
       return []
     const hit = isPinned ? selector.choose(key, tried) : undefined
     const own = hit?.ok === true ? hit.service.id : undefined
+    // A key that moves after its failures takes a waiting call along only when that has its turn, or the instances change.
+    if (call.number < (this.#movedAt.get(key) ?? 0)) return []
     return servers.filter(
       ({ id, handle }) =>
         handle.active && !tried.includes(id) && selector.takers().has(id) && (!isPinned || id === own),
@@ -74,6 +95,8 @@ class Model {
     const { waiting, servers, net } = this.#stage
     for (const { open } of servers) expect(open.size).toBeLessThanOrEqual(this.#connections)
     const sent = this.#sent.splice(0)
+    // A call that tests an outlier is a second event.
+    const wasSteady = isOneEvent && sent.every(([call, { id }]) => this.#selectorOf(call).takers().has(id))
     const couldUse = this.#couldUse
     this.#couldUse = new Map(waiting.map((call) => [call, this.#serversOf(call)]))
     for (const [call, usable] of this.#couldUse) {
@@ -81,7 +104,7 @@ class Model {
       expect(free?.id, `the call ${call.number} waits beside a free slot`).toBeUndefined()
       const always = usable.filter((server) => couldUse.get(call)?.includes(server))
       const later = sent.find(([{ number }, server]) => number > call.number && always.includes(server))
-      if (isOneEvent) expect(later?.[0].number, `the call ${call.number} was overtaken`).toBeUndefined()
+      if (wasSteady) expect(later?.[0].number, `the call ${call.number} was overtaken`).toBeUndefined()
       expect(net.clock.now()).toBeLessThanOrEqual(call.madeAt + (call.options.deadlineMs ?? Infinity) + 1)
     }
   }

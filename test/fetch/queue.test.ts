@@ -19,11 +19,13 @@ describe('who gets a waiting call', () => {
   test.each<[string, Partial<ServiceSpec>, RequestOptions]>([
     ['weight 0', { weight: 0 }, {}],
     ['another zone', { zone: 'far' }, { zone: 'near' }],
-    ['an older version', { version: '0.9.0' }, {}],
+    ['an older version', { version: '1.0.0' }, {}],
     ['a later place', {}, { balance: 'first' }],
   ])('an instance with %s gets it only when the usual one has left', (_, fields, options) =>
     onStage({ pool }, async (stage) => {
-      const [usual, other] = [stage.serve({ zone: 'near' }), stage.serve(fields)]
+      const [usual, other] = [{ zone: 'near' }, fields].map((own) =>
+        stage.serve({ version: '1.1.0', ...own }),
+      )
       await callTimes(stage, 3, options)
       await stage.answer(usual)
       expect([numbersAt(usual), numbersAt(other)]).toEqual([[1], []])

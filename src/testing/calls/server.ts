@@ -3,7 +3,7 @@ import { hasTag } from '../../base/realms.ts'
 import type { Host } from '../../transports/memory/network.ts'
 import { Socket, type Piece, type RequestHead, type SocketOwner } from './socket.ts'
 
-export type Handler = (request: Request) => Response | Promise<Response>
+type Handler = (request: Request) => Response | Promise<Response>
 
 export interface Server {
   readonly host: Host

@@ -6,7 +6,7 @@ import type { Fault } from './faults.ts'
 export const TIMEOUT_MS = 2_000
 
 /** A status, or why there is none. */
-export type End = number | 'left' | 'timeout'
+type End = number | 'left' | 'timeout'
 
 /** When a server answers a call, and how. */
 export interface Reply {
@@ -14,7 +14,7 @@ export interface Reply {
   readonly status: number
 }
 
-export interface Errand {
+interface Errand {
   /** The path of its request. */
   readonly path: string
   readonly key: string | undefined
