@@ -78,7 +78,7 @@ const QUOTED_OR_ENCODED = /"[^"]*"|'[^']*'|[“„][^“”]*[“”]|‘[^’]*
 /** Only keys with brackets and separators, or a key in hex beside a separator. A separator alone says nothing: passwords have them. */
 function resemblesList(text: string): boolean {
   const between = text.replaceAll(/\\[rn]|\\(?=")/g, ' ').split(QUOTED_OR_ENCODED)
-  const hasStructure = between.length > 2 || /["'\s]|^[[{(].*[\]})]$/.test(text)
+  const hasStructure = between.length !== 2 || /["'\s]|^[[{(].*[\]})]$/.test(text)
   if (hasStructure && /^[\s,;|[\]{}()-]*$/.test(between.join(''))) return true
   return /^\[\s*".*"\s*\]$|[\da-f]{32}[\s,;|:]|[\s,;|:][\da-f]{32}/is.test(text)
 }
