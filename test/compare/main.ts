@@ -23,9 +23,9 @@ import { versionAt, workingTree } from './versions.ts'
 //   that for overload and for firewalls that reject.
 //
 // It then plays as many fleets: servers with limited capacity, their callers, and one or two faults from
-// `fleets/faults.ts`. A fleet takes about a second. It counts the calls of the real client that fail with the defaults, on
+// `fleets/faults.ts`. A fleet takes about two seconds. It counts the calls of the real client that fail with the defaults, on
 // both commits. 0.10.0 plays with `safeRollouts: true` and a stand-in for its client: see `fleets/clients.ts`. If the working
-// servers are at most 95 % busy, no fleet may be clearly worse than on the other commit. The first 40 are also played with
+// servers are at most 95 % busy, no fleet may be clearly worse than on the other commit. Each is also played with
 // `safeRollouts: false`, which must not be clearly better. `fleets/judge.ts` has the margin and the allowances.
 //
 // Last, it plays as many stops, which take about two seconds each. A stop is a real process with some kinds of work, which

@@ -7,9 +7,6 @@ import { play, type Code } from './play.ts'
 /** Luck can decide one day, because each failed test doubles a pause. So a fleet that looks worse is judged by so many. */
 const DAYS_IF_WORSE = 8
 
-/** So many fleets of a run are also played with `safeRollouts: false`, which doubles their cost. */
-const FLEETS_WITHOUT_OPTION = 40
-
 interface Comparison {
   readonly fleet: Fleet
   readonly now: Shares
@@ -29,10 +26,9 @@ export async function compareFleets(options: {
   const [before, after] = [await load(options.before), await load(options.after)]
   const all: Comparison[] = []
   for (const fleet of options.seeds.map(drawFleet)) {
-    const alsoPlain = all.length < FLEETS_WITHOUT_OPTION
     const compare = async (days: number): Promise<Comparison> => {
-      const released = await sharesOf(before, fleet, days, alsoPlain)
-      const now = await sharesOf(after, fleet, days, alsoPlain)
+      const released = await sharesOf(before, fleet, days)
+      const now = await sharesOf(after, fleet, days)
       return { fleet, now, released, complaints: complaintsAbout(fleet, now, released) }
     }
     let comparison = await compare(1)
@@ -68,7 +64,7 @@ async function load(folder: string): Promise<Code> {
 const meanOf = (shares: readonly number[]): number =>
   shares.reduce((sum, share) => sum + share, 0) / shares.length
 
-async function sharesOf(code: Code, fleet: Fleet, days: number, alsoPlain: boolean): Promise<Shares> {
+async function sharesOf(code: Code, fleet: Fleet, days: number): Promise<Shares> {
   async function shareWith(safeRollouts: boolean | undefined): Promise<number> {
     const shares: number[] = []
     for (let day = 1; day <= days; day++) shares.push(await play(code, fleet, safeRollouts, day))
@@ -76,12 +72,15 @@ async function sharesOf(code: Code, fleet: Fleet, days: number, alsoPlain: boole
   }
   // The release 0.10.0 is measured at its best, which is with the option.
   const safe = await shareWith(code.serveInMemory === undefined ? true : undefined)
-  return { safe, plain: alsoPlain ? await shareWith(false) : undefined }
+  return { safe, plain: await shareWith(false) }
 }
 
 function summarize(title: string, all: readonly Comparison[]): void {
   if (all.length === 0) return
-  const mean = (side: 'now' | 'released'): Shares => ({ safe: meanOf(all.map((each) => each[side].safe)) })
+  const mean = (side: 'now' | 'released'): Shares => ({
+    plain: meanOf(all.map((each) => each[side].plain)),
+    safe: meanOf(all.map((each) => each[side].safe)),
+  })
   const better = all.filter(({ now, released }) => isClearlyWorse(released.safe, now.safe)).length
   const worse = all.filter(({ now, released }) => isClearlyWorse(now.safe, released.safe)).length
   print(`${all.length} fleets ${title}.
@@ -93,6 +92,5 @@ const percent = (share: number): string => `${Number((100 * share).toFixed(2))} 
 
 function describe(now: Shares, released: Shares): string {
   const usual = `${percent(now.safe)} of the calls fail (the release: ${percent(released.safe)})`
-  if (now.plain === undefined || released.plain === undefined) return usual
   return `${usual}, and ${percent(now.plain)} with safeRollouts: false (the release: ${percent(released.plain)})`
 }

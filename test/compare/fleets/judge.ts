@@ -5,8 +5,8 @@ import { CALLS_PER_SECOND } from './server.ts'
 
 /** The shares of the calls that failed. */
 export interface Shares {
-  /** With `safeRollouts: false`, if that was played. */
-  readonly plain?: number | undefined
+  /** With `safeRollouts: false`. */
+  readonly plain: number
   /** With the default. On 0.10.0, with `safeRollouts: true`. */
   readonly safe: number
 }
@@ -40,10 +40,10 @@ function learningShareOf(fleet: Fleet): number {
 export function complaintsAbout(fleet: Fleet, now: Shares, released: Shares | undefined): string[] {
   if (!hasRoom(fleet)) return []
   const complaints: string[] = []
-  if (now.plain !== undefined && isClearlyWorse(now.safe - learningShareOf(fleet), now.plain))
+  if (isClearlyWorse(now.safe - learningShareOf(fleet), now.plain))
     complaints.push('worse with safeRollouts than without')
   if (released === undefined) return complaints
-  if (now.plain !== undefined && released.plain !== undefined && isClearlyWorse(now.plain, released.plain))
+  if (isClearlyWorse(now.plain, released.plain))
     complaints.push('worse than the release without safeRollouts')
   if (isClearlyWorse(now.safe, released.safe)) complaints.push('worse than the release with safeRollouts')
   return complaints
