@@ -260,6 +260,7 @@ export class Peers {
   #otherClusterFound(peer: NodeId, clusters: readonly string[]): void {
     if (!this.#isMeantToJoin(peer)) return
     const reason = this.#otherClusterReason(clusters)
+    this.mesh.seeds.refusedBy(peer)
     this.mesh.rejected(peer, reason)
     this.#reports.notMember(this.mesh.nameOf(peer), reason)
   }

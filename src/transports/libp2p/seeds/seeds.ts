@@ -199,6 +199,12 @@ export class Seeds {
     )
   }
 
+  /** A peer belongs to another cluster. That shows only after its dial has succeeded. */
+  refusedBy(peer: NodeId): void {
+    for (const { peers } of this.all)
+      for (const [address, found] of peers) if (found === peer) this.#refusals.set(address, true)
+  }
+
   /** Whether a seed at one of these multiaddrs is being dialled. */
   isDialling(addresses: readonly string[]): boolean {
     return addresses.some((address) => this.#dialler.isDialling(address))
@@ -241,10 +247,11 @@ export class Seeds {
   readonly #isMember = (peer: NodeId): boolean =>
     this.#node.isNeighbour(peer) || (this.#isListed(peer) && this.#book.absenceOf(peer) === undefined)
 
+  /** A refusal stands until the place gives another clear answer. */
   #noteReply({ address }: Place, reply: Reply): Reply {
     if (reply === 'refuses') this.#refusals.set(address, true)
-    else this.#refusals.delete(address)
-    return reply
+    else if (reply !== 'unclear') this.#refusals.delete(address)
+    return this.#refusals.has(address) ? 'refuses' : reply
   }
 
   async #replyAt(place: Place): Promise<Reply> {

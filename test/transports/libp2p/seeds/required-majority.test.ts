@@ -1,7 +1,7 @@
 import dns from 'node:dns/promises'
 import { once } from 'node:events'
 import { syncBuiltinESMExports } from 'node:module'
-import { createServer, type AddressInfo } from 'node:net'
+import { connect, createServer, type AddressInfo } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createRegistry } from '../../../../src/index.ts'
@@ -205,3 +205,36 @@ test('the option must be true or false', async () => {
   await expect(result).rejects.toThrow(/requireSeedMajority.*must be true or false/)
   await expect(result).rejects.toHaveProperty('code', 'ROLLCALL_INVALID_OPTION')
 })
+
+test.each(MISTAKES)(
+  'by default, seeds that have refused a wrong %s count also if they answer late',
+  async (_, mistake) => {
+    const base = { secret: 'the secret of this year', dialTimeoutMs: 600_000 }
+    let isLate = false
+    const relays = await Promise.all(
+      [1, 2].map(async () => {
+        const port = portOf(await startRegistry(base))
+        const relay = createServer((socket) => {
+          socket.on('error', () => undefined)
+          if (!isLate)
+            socket.pipe(connect(port, '127.0.0.1').on('error', () => socket.destroy())).pipe(socket)
+        })
+        await once(relay.listen(0, '127.0.0.1'), 'listening')
+        onTestFinished(() => void relay.close())
+        return `127.0.0.1:${(relay.address() as AddressInfo).port}`
+      }),
+    )
+    const [listen, warnings] = [`127.0.0.1:${await freePort()}`, new Array<string>()]
+    const node = await startRegistry({ ...base, ...mistake, join: [...relays, listen] }, warnings)
+    await until('both have refused', () =>
+      relays.every((relay) => warnings.join().includes(relay.split(':')[1])),
+    )
+    await until('it has hung up', () =>
+      node.diagnostics().seeds.every(({ lastFailure }) => lastFailure !== null),
+    )
+    isLate = true
+    await startRegistry({ ...base, ...mistake, listen, join: node.addresses })
+    const outvoted = untilOutvoted([{ warnings }]).then(() => 'outvoted')
+    expect(await Promise.race([node.whenReady(), outvoted])).toBe('outvoted')
+  },
+)
