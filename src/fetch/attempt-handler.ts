@@ -45,6 +45,8 @@ export class AttemptHandler implements Handler {
   #cancelled: Error | undefined
   /** Undefined until the first byte of a response, and 0 until its status. */
   #status: number | undefined
+  /** Of the body. NaN if it has no `Content-Length`. */
+  #missingBytes = NaN
   #discardedBytes = 0
   #discardTimer: NodeJS.Timeout | undefined
 
@@ -76,6 +78,7 @@ export class AttemptHandler implements Handler {
 
   onResponseStart({ rawHeaders }: Controller, status: number, headers: Headers, statusText?: string): void {
     this.#status = status
+    this.#missingBytes = Number(headers['content-length'])
     const owner = this.#owner
     if (owner === undefined) return
     this.#context.runInAsyncScope(() => {
@@ -94,10 +97,12 @@ export class AttemptHandler implements Handler {
     })
   }
 
-  onResponseData(_: Controller, chunk: Buffer): void {
+  onResponseData(controller: Controller, chunk: Buffer): void {
     const owner = this.#owner
     if (owner !== undefined) this.#context.runInAsyncScope(() => this.#caller.onResponseData?.(owner, chunk))
     else if ((this.#discardedBytes += chunk.length) > MAX_DISCARDED_BYTES) this.#stopDiscarding()
+    // Paused at its last bytes, a response would fail if the server closes the connection.
+    if ((this.#missingBytes -= chunk.length) === 0) controller.resume()
   }
 
   onResponseEnd({ rawTrailers }: Pick<Controller, 'rawTrailers'>, trailers: Headers): void {

@@ -22,8 +22,8 @@ export const isLong = (body: unknown): body is string | Uint8Array | Blob =>
   (typeof body === 'string' || isBytes(body) ? body.length : isBlob(body) ? body.size : 0) > PART_BYTES
 
 function* partsOf(chunk: unknown): Iterable<unknown> {
-  const bytes = typeof chunk === 'string' ? Buffer.from(chunk) : (chunk as Uint8Array)
-  if (!(bytes.length > PART_BYTES)) yield bytes
+  const bytes = isBytes(chunk) ? chunk : Buffer.from(chunk as string)
+  if (bytes.length <= PART_BYTES) yield bytes
   else for (let at = 0; at < bytes.length; at += PART_BYTES) yield bytes.subarray(at, at + PART_BYTES)
 }
 

@@ -5,7 +5,7 @@ const DISPATCHER = Symbol.for('undici.globalDispatcher.1')
 
 exports.attempt = () => {
   // undici makes itself the global dispatcher, unless there is one. The first use of this class makes Node set its own.
-  void globalThis.Response
+  Reflect.get(globalThis, 'Response')
   const dispatcher = globalThis[DISPATCHER]
   try {
     // Under the bare name, Bun gives a module of its own, whose pools are empty classes.

@@ -14,7 +14,7 @@ test.each([4, 5, 6, 12, 46])(
       net.partition(nodes.slice(11), nodes.slice(0, 11))
       await net.run(40_000)
       const failing = () => nodes.flatMap(({ registry }) => registry.diagnostics().dials)
-      const blocked = () => nodes.flatMap(({ transport }) => transport.links.blockedPeers!())
+      const blocked = () => nodes.flatMap(({ transport }) => transport.links.blockedPeers())
       expect(Math.min(failing().length, blocked().length)).toBeGreaterThan(0)
       net.heal()
       await net.run(60_000)

@@ -15,7 +15,6 @@ const failureOf = (load: string, flags = ''): Promise<string> =>
 
 test.each([
   ['fetch', 'undici@7'],
-  ['proxy', 'undici@7'],
   ['metrics', 'prom-client@15'],
   ['grpc', '@grpc/grpc-js@1'],
   ['opentelemetry', '@opentelemetry/api@1'],
@@ -33,6 +32,17 @@ test('rollcall/service serves without undici, and createClient says at once that
     try { createClient(registry, billing) } finally { await registry.close() }
   }`
   const message = /^true\nROLLCALL_PACKAGE_ABSENT .*npm install undici@7$/
+  expect(await failureOf(program('import'))).toMatch(message)
+  expect(await failureOf(program('require'), '--no-experimental-require-module')).toMatch(message)
+})
+
+test('serveProxy says at once that it needs undici', async () => {
+  const program = (load: string) => `{
+    const registry = await (await ${load}('rollcall')).createRegistry()
+    const { serveProxy } = await ${load}('rollcall/proxy')
+    await serveProxy(registry, { port: 0, routes: [{ service: 'Web' }] }).finally(() => registry.close())
+  }`
+  const message = /^ROLLCALL_PACKAGE_ABSENT .*with -g if it is global.*npm install undici@7$/
   expect(await failureOf(program('import'))).toMatch(message)
   expect(await failureOf(program('require'), '--no-experimental-require-module')).toMatch(message)
 })

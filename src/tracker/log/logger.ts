@@ -13,7 +13,6 @@ export interface Logger {
   warnOfProblem?(message: string, details: ProblemDetails): void
 }
 
-/** @internal */
 export interface ProblemDetails {
   readonly code: string
   readonly where: string

@@ -70,6 +70,21 @@ describe('deadlineMs', () => {
     expect(await response.text()).toHaveLength(60_000)
   })
 
+  test.each(['a client', 'a dispatcher'])(
+    'lets a response to %s end at its last bytes, although they fill the buffer',
+    async (who) => {
+      const bytes = 65_537
+      const { client, registry } = await setUp(says('a'.repeat(bytes), 200, { 'content-length': bytes }))
+      const body =
+        who === 'a client'
+          ? await client('service://Web')
+          : (await request('http://web.rollcall', { dispatcher: dispatcher(registry), highWaterMark: bytes }))
+              .body
+      await expect.poll(() => registry.diagnostics().calls['Web']?.ok).toBe(1)
+      expect(await body.text()).toHaveLength(bytes)
+    },
+  )
+
   test.each(['a client without it', 'the proxy'])('does not end a long download of %s', async (who) => {
     let open: ServerResponse | undefined
     const { registry, client, clock } = await setUp((_, response) => (open = response).write('long '))

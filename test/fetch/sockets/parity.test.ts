@@ -86,6 +86,8 @@ const BODIES: Record<string, () => unknown> = {
   'long form': () => formOf(LONG),
   stream: () => streamOf('a', 'b'),
   'stream of Node': () => Readable.from([LONG]),
+  'iterable of other chunks': () =>
+    Readable.from([new Uint8Array([1, 2]).buffer, [3], new Uint16Array([4]), 'ü']),
   object: () => ({ a: 1 }),
   none: () => null,
 }
