@@ -3,6 +3,7 @@ import { currentContext } from '../base/context.ts'
 import { toError } from '../base/errors.ts'
 import type { Clock, Timer } from '../base/time/clock.ts'
 import { setDeadline } from '../base/time/deadline.ts'
+import { inBackground } from '../base/time/system.ts'
 import { queueMicrotask } from '../base/timers.ts'
 import type { LookupHit } from '../registry/api/lookups.ts'
 import type { Instance } from '../registry/api/types.ts'
@@ -201,8 +202,9 @@ export class Exchange implements AttemptOwner, UploadOwner {
   /** Replaces the timer. A stall of this process does not count. Infinity: there is none. */
   #timeOutAt(dueAt: number): void {
     this.#timer?.cancel()
-    const { clock } = this.#parts
     if (dueAt === Infinity) return
+    // A body that nobody reads must not keep the process alive.
+    const clock = this.#hasLength === undefined ? this.#parts.clock : inBackground(this.#parts.clock)
     // A timer of Node may fire a little early.
     const onExpiry = (): void =>
       clock.now() < dueAt ? this.#timeOutAt(dueAt) : this.context.runInAsyncScope(() => this.#timedOut())

@@ -114,9 +114,9 @@ async function encodeForm(form: FormData): Promise<Encoded> {
     }
   }
   const encoded = new Response(marked)
-  const texts = (await encoded.text()).split(mark)
-  return [
-    new Blob(texts.flatMap((text, at) => [text, files[at] ?? ''])),
-    encoded.headers.get('content-type') ?? '',
-  ]
+  const all = await encoded.text()
+  // Node 24.16 never frees a `Blob` that it has read as a stream.
+  const body =
+    files.length === 0 ? all : new Blob(all.split(mark).flatMap((text, at) => [text, files[at] ?? '']))
+  return [body, encoded.headers.get('content-type') ?? '']
 }

@@ -8,7 +8,9 @@ import { gzipSync } from 'node:zlib'
 import { request } from 'undici'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { createFetch, dispatcher } from '../../../src/fetch/index.ts'
+import { createRegistry } from '../../../src/index.ts'
 import { serveProxy } from '../../../src/proxy/index.ts'
+import { MemoryNetwork, memoryTransport } from '../../../src/testing/index.ts'
 import { observer } from '../../cluster/scripted.ts'
 import { addServer, hangs, redirects, says, type Answer } from '../servers.ts'
 
@@ -173,4 +175,15 @@ test('a body that nobody can read any longer gives up its connection', async () 
 test('a response with more than five codings is refused', async () => {
   const { client } = await setUp(says('', 200, { 'content-encoding': Array(6).fill('gzip').join() }))
   await expect(client('service://Web')).rejects.toMatchObject({ cause: { message: /too many/ } })
+})
+
+test('the deadline of a body that nobody reads does not keep the process alive', async () => {
+  const registry = await createRegistry({ transport: memoryTransport(new MemoryNetwork()) })
+  onTestFinished(() => registry.close())
+  await addServer(registry, stalls())
+  const timers = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length
+  const client = createFetch(registry, { deadlineMs: 600_000 })
+  const before = timers()
+  const responses = await Promise.all(Array.from({ length: 20 }, () => client('service://Web')))
+  expect(timers()).toBeLessThan(before + responses.length / 2)
 })

@@ -83,6 +83,11 @@ const BODIES: Record<string, () => unknown> = {
   blob: () => new Blob(['a', 'b'], { type: 'text/csv' }),
   'long file without a type': () => new File([LONG], 'a'),
   form: () => formOf(new Uint8Array([0, 255])),
+  'form without a file': () => {
+    const form = new FormData()
+    form.append('ü', 'a\nb')
+    return form
+  },
   'long form': () => formOf(LONG),
   stream: () => streamOf('a', 'b'),
   'stream of Node': () => Readable.from([LONG]),
