@@ -10,21 +10,20 @@ const SURE_REFERENCE = /^(?:\$\{\w+\}|\$\(\w+\)|\{\{-? .+ -?\}\})$/
 /** How shells, templates and manuals refer to a value that is elsewhere. */
 const REFERENCES = [
   // ${NAME}, $(cat file), {{ .Values.name }}
-  /^(?:[\w-]+[=_-])?(?:\$+\{\w[\w :?=./${}-]*\}|\$\([\w ./|<"'$~-]+\)|\$*\{\{.+\}\})(?:[_-][a-z]+)*$/,
-  // $NAME, %NAME%, __NAME__
-  /^(?:\$+(?:env:)?|[%@]|__)[A-Z\d]*_[A-Z\d_]*[A-Z]{3}[\d_]*[%@]?$/,
+  /^(?:[\w-]+[=_-])?(?:\$+\{.+\}|\$\(.+\)|\$*\{\{.+\}\})(?:[_-][a-z]+)*$/,
+  // $NAME, %NAME%, __NAME__, SOME_NAME
+  /^(?:\$+(?:env:)?|[%@])?[A-Z\d]*_[A-Z\d_]*[A-Z]{3}[\d_]*[%@]?$/,
   /^[$%](?:[A-Z]+|[a-z_]+(?:[A-Z][a-z]{2,})*)\d?%?$/,
   // <your secret>, `cat file`
-  /^[<`](?:[A-Z]?[a-z ./_-]+|[A-Z _-]+)[>`]$/,
-  // ./file, C:\file, /folder/file
-  /^(?:\.\.?|~|[A-Z]:)[/\\][a-z\d ./\\_-]+$|^\/[a-z]{3,}\/[a-z\d./_-]+$/,
+  /^[<`][\w ./-]+[>`]$/,
+  // ./file, C:\file, folder/file
+  /^(?:\.\.?|~|[A-Z]:)[/\\][\w ./\\-]+$|^(?=.*\/)(?:[a-z.:/_-]{3}\d+|[a-z.:/_-]){1,256}$/,
   // change-me, your-secret-here
   /^(?=[\w .!-]+$).*(?:(?<![a-z])(?:change|replace)[ _-]?(?:me|this)|placeholder|(?:secret|token|key)[ _-](?:goes[ _-])?here)/i,
 ]
 
-/** `SOME_NAME`, `folder/file`, `./File` and `<Name 2>`. A short random key can look the same, so these also need a telling word. */
-const LOOSE_REFERENCE =
-  /^(?=.*_)[A-Z\d_]+$|^(?=.*\/)[a-z\d.:/_-]+$|^(?:\.\.?|~|[A-Z]:)[/\\][\w ./\\-]+$|^[<`][\w ./-]+[>`]$/
+/** `NAME_2` and `k8s/file`. A short random key can look the same, so these also need a telling word. */
+const LOOSE_REFERENCE = /^(?=.*_)[A-Z\d_]+$|^(?=.*\/)[a-z\d.:/_-]+$/
 const TELLING_WORD = /secret|token|(?:\b|_)(?:keys?|psk)(?:\b|_)|passw|rollcall|cluster|vault/i
 
 /** Random Base64 can begin with `/tmp/`, and a random password can end with `.key`. */
