@@ -1,6 +1,7 @@
 import { isError } from '../../base/realms.ts'
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError } from '../../base/errors.ts'
+import { backgroundClock, systemRandom } from '../../base/time/system.ts'
 import type {
   AccessFingerprints,
   Channel,
@@ -25,6 +26,9 @@ import { isFlooding } from './stack/internals/gossip-settings.ts'
 import { Keys } from './stack/keys.ts'
 import { startFailure, startNode, stopNode } from './stack/node-lifecycle.ts'
 import type { CheckedStack } from './stack/stack-check.ts'
+
+/** The connections of a removed secret close over this time. If all closed at once, the node could go down before it has new ones. */
+const RENEWAL_MS = 2_000
 
 /** The `Transport` port on a node of libp2p 2 or 3. It starts and stops the parts, and passes each call to one of them. */
 export class Libp2pTransport implements Transport {
@@ -269,8 +273,13 @@ export class Libp2pTransport implements Transport {
       if (!this.allows(peer))
         this.#peers.connections.hangUp(peer, 'the option allow does not list it any more')
     }
-    for (const peer of this.#origin.peersWithRemovedSecret())
-      this.#peers.reconnect(peer, 'its secret was removed')
+    for (const peer of this.#origin.peersWithRemovedSecret()) {
+      const renew = (): void => {
+        if (this.#stopping === undefined && this.#origin.peersWithRemovedSecret().includes(peer))
+          this.#peers.reconnect(peer, 'its secret was removed')
+      }
+      backgroundClock.setTimer(renew, systemRandom.next() * RENEWAL_MS)
+    }
   }
 
   hangUp(peer: NodeId, reason: string): void {

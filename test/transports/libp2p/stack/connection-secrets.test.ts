@@ -1,7 +1,8 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { createRegistry, type Registry } from '../../../../src/index.ts'
 import { libp2pTransport, type Libp2pTransportOptions } from '../../../../src/transports/libp2p/index.ts'
 import type { ReloadableTransport } from '../../../../src/transports/libp2p/index.ts'
+import { ConnectionSecrets } from '../../../../src/transports/libp2p/stack/connection-secrets.ts'
 import { CLUSTER } from '../../../support/cluster-name.ts'
 
 const OLD = 'the old secret of the cluster'
@@ -31,8 +32,13 @@ async function start(options: Libp2pTransportOptions, seed?: Member): Promise<Me
   return member
 }
 
-/** Waits until all are neighbours, and until each has seen a new service of each. */
+const asked = vi.spyOn(ConnectionSecrets.prototype, 'peersWithRemovedSecret')
+
+/** Waits until no connection has a removed secret, until all are neighbours, and until each has seen a new service of each. */
 async function talk(members: readonly Member[]): Promise<void> {
+  await expect
+    .poll(() => [...new Set(asked.mock.contexts)].flatMap((each) => each.peersWithRemovedSecret()))
+    .toEqual([])
   const name = `Service${members[0]!.registry.services().length}`
   for (const { registry } of members) registry.register({ name, version: '1.0.0' })
   for (const { registry, transport } of members) {
