@@ -23,9 +23,10 @@ test('no call passes msw, whenever its client and its connection were made', asy
       await once(server.listen(3000, '127.0.0.1'), 'listening')
       const registry = await createRegistry()
       registry.register({ name: 'Billing', version: '1.0.0' }, { server })
+      const seenByMsw = { fetch: (url, init) => fetch(url, init) }
       function clients() {
-        const [call, services] = [createFetch(registry), dispatcher(registry)]
-        const [limited, withDomain] = [{ pool: { connections: 1 } }, { domain: 'svc' }].map((options) => createFetch(registry, options))
+        const [call, services] = [createFetch(registry, seenByMsw), dispatcher(registry)]
+        const [limited, withDomain] = [{ pool: { connections: 1 } }, { domain: 'svc' }].map((options) => createFetch(registry, { ...seenByMsw, ...options }))
         return [
           (path, init) => call('service://Billing' + path, init),
           (path, init) => limited('service://Billing' + path, init),
