@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import type { buildConnector, Client, Dispatcher, Pool } from 'undici'
+import type { buildConnector, Dispatcher, Pool } from 'undici'
 import { setImmediate } from '../base/timers.ts'
 import { currentContext, outsideRequests, type Context } from '../base/context.ts'
 import { undici } from './undici-api.ts'
@@ -12,9 +12,6 @@ export const NAME_OF_ADDRESS = 'address.invalid'
 
 /** Errors which say that the other side has closed the connection. */
 const CLOSED: readonly unknown[] = ['UND_ERR_SOCKET', 'ECONNRESET', 'ECONNABORTED', 'EPIPE']
-
-/** RFC 9113 recommends that a server allows at least so many streams. */
-const STREAMS = 100
 
 /**
  * How an instance ended a request without a response:
@@ -65,26 +62,19 @@ export function openPool(
   options: Pool.Options,
   { drained, unused }: PoolEvents,
 ): Connections {
-  // undici 7 sends one request at a time over HTTP/2 too, unless it may pipeline them. Without a limit, that does no harm.
-  const multiplexes = Boolean(options.connections) && options.pipelining === undefined
-  let isHttp2 = false
   const factory: Pool.Options['factory'] = (url, given) => {
     const { connect } = given as { readonly connect: buildConnector.connector }
     const watching: buildConnector.connector = (to, connected) => {
       const writer = [currentContext()]
       outsideRequests(() =>
         connect(to.servername === NAME_OF_ADDRESS ? { ...to, servername: '' } : to, (...result) => {
-          if (result[0] === null) {
-            isHttp2 = watch(result[1], writer)
-            if (multiplexes) client.pipelining = isHttp2 ? STREAMS : 1
-          }
+          if (result[0] === null) watch(result[1], writer)
           connected(...result)
         }),
       )
     }
     const all = { ...given, connect: watching }
-    const client = (options.factory?.(url, all) ?? new (undici().Client)(url, all)) as Client
-    return client
+    return options.factory?.(url, all) ?? new (undici().Client)(url, all)
   }
   const pool = new (undici().Pool)(origin, { ...withH2c(options), factory })
   const checkUse = (): void => {
@@ -92,9 +82,7 @@ export function openPool(
   }
   pool.on('drain', drained).on('disconnect', checkUse).on('connectionError', checkUse)
   return {
-    // A request that is not idempotent would wait for all others of its connection.
-    dispatch: (request, handler) =>
-      pool.dispatch(multiplexes && isHttp2 ? { ...request, idempotent: true } : request, handler),
+    dispatch: (request, handler) => pool.dispatch(request, handler),
     close: () => pool.close(() => undefined),
   }
 }
@@ -105,12 +93,8 @@ const withH2c = (options: Pool.Options & { readonly useH2c?: boolean }): Pool.Op
     ? { ...options, connect: { ...options.connect, useH2c: true } as never }
     : options
 
-/**
- * Returns whether the socket speaks HTTP/2.
- *
- * @param writer - has the context of the call that opened it, until its first write. A mock of sockets finds the caller by that.
- */
-function watch(socket: Socket & { readonly alpnProtocol?: unknown }, writer: Context[]): boolean {
+/** @param writer - has the context of the call that opened it, until its first write. A mock of sockets finds the caller by that. */
+function watch(socket: Socket & { readonly alpnProtocol?: unknown }, writer: Context[]): void {
   const isHttp2 = socket.alpnProtocol === 'h2'
   socket.on('error', (error: NodeJS.ErrnoException) => {
     if (CLOSED.includes(error.code) && socket.bytesRead > 0) closes.set(error, isHttp2 ? 'abrupt' : 'idle')
@@ -127,7 +111,6 @@ function watch(socket: Socket & { readonly alpnProtocol?: unknown }, writer: Con
       else context.runInAsyncScope(write, undefined, ...args)
     }
   }
-  return isHttp2
 }
 
 type WriteCallback = (error?: Error | null) => void

@@ -5,6 +5,7 @@ import { Readable } from 'node:stream'
 import { types } from 'node:util'
 import { hasTag, isAbortSignal, isBlob } from '../base/realms.ts'
 import { isStream } from './exchange.ts'
+import { platformResponse } from './response.ts'
 
 export interface Outgoing {
   readonly method: string
@@ -92,11 +93,20 @@ function headersOf({
 }
 
 function encode(body: unknown): Encoded {
-  if (body === null || isStream(body)) return [body]
+  if (body === null) return [body]
+  if (isStream(body)) return [neverClosed(body)]
   if (isBlob(body)) return [body, body.type]
   if (ArrayBuffer.isView(body)) return [new Uint8Array(body.buffer, body.byteOffset, body.byteLength).slice()]
   return types.isArrayBuffer(body) ? [new Uint8Array(body).slice()] : encodeAsText(body)
 }
+
+/** `fetch` leaves its source open when a request ends early. To cancel a stream of `Readable.toWeb` can crash the process. */
+const neverClosed = (source: AsyncIterable<unknown>): AsyncIterable<unknown> => ({
+  [Symbol.asyncIterator]() {
+    const chunks = source[Symbol.asyncIterator]()
+    return { next: () => chunks.next() }
+  },
+})
 
 function encodeAsText(body: unknown): Encoded {
   const type = hasTag(body, 'URLSearchParams') ? 'application/x-www-form-urlencoded' : 'text/plain'
@@ -113,7 +123,7 @@ async function encodeForm(form: FormData): Promise<Encoded> {
       files.push(value)
     }
   }
-  const encoded = new Response(marked)
+  const encoded = new (platformResponse())(marked)
   const all = await encoded.text()
   // Node 24.16 never frees a `Blob` that it has read as a stream.
   const body =

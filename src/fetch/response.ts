@@ -8,8 +8,13 @@ type Facts = Pick<Response, 'type' | 'url' | 'redirected' | 'status' | 'statusTe
 
 type Fetched = new (body: ReadableStream | null, facts: Facts) => Response
 
-/** One for each class, because a framework may replace the global `Response`. */
-const classes = new WeakMap<typeof Response, Fetched>()
+let fetched: Fetched | undefined
+
+/** The class that `fetch` returns. A framework such as Hono replaces the global one with a class that is derived from it. */
+export function platformResponse(from: typeof Response = Response): typeof Response {
+  const parent = Object.getPrototypeOf(from) as typeof Response
+  return Object.hasOwn(parent, 'redirect') ? platformResponse(parent) : from
+}
 
 function classOver(Base: typeof Response): Fetched {
   const facts = Symbol('facts')
@@ -29,13 +34,13 @@ function classOver(Base: typeof Response): Fetched {
   for (const name of ['type', 'url', 'redirected', 'status', 'statusText'] as const)
     Object.defineProperty(Own.prototype, name, {
       configurable: true,
+      enumerable: true,
       // The constructor of `Response` reads the status.
       get(this: object): unknown {
         return factsOf(this)?.[name] ?? Reflect.get(Base.prototype, name, this)
       },
     })
   Own.prototype.constructor = Base
-  classes.set(Base, Own as never)
   return Own as never
 }
 
@@ -45,7 +50,7 @@ export function responseOf(
   headers: Iterable<readonly [string, unknown]>,
   facts: Facts,
 ): Response {
-  const response = new (classes.get(Response) ?? classOver(Response))(body, facts)
+  const response = new (fetched ??= classOver(platformResponse()))(body, facts)
   const own = response.headers
   for (const [name, values] of headers) {
     if (typeof values === 'string') own.append(name, values)

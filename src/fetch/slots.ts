@@ -31,11 +31,16 @@ interface Queue {
 interface Group {
   /** The instances that the lookup could choose at the last review. */
   takers: Takers
-  /** By the id of the only instance that their calls can use, or `ANY`. */
+  /** By `placeOf`. */
   readonly queues: Map<string, Queue[]>
 }
 
-const ANY = ''
+/** No id begins with this. */
+const ANY = ' '
+
+/** A call may change only between instances of one kind. Otherwise a canary would get as many calls as it has slots. */
+const kindOf = ({ query }: CallSelector, { service }: LookupHit): string =>
+  `${ANY}${service.version} ${query.balance === 'weighted' ? service.weight : ''}`
 
 /**
  * Lets calls wait while their instances are full, so that none waits inside undici. An instance is full from when its pool says that it
@@ -73,18 +78,21 @@ export class Slots {
     if (this.#isReviewing) return undefined
     if (!this.#full.has(chosen.service.id)) return chosen
     const [takers, group] = [selector.takers(), this.#groups.get(selector)]
+    const place = placeOf(wish)
     // An earlier call would have taken a free slot.
-    if (isPinned(wish) || (group?.takers === takers && queueIn(group.queues.get(ANY), avoided)))
+    if (!place.startsWith(ANY) || (group?.takers === takers && queueIn(group.queues.get(place), avoided)))
       return undefined
-    for (const [id, hit] of takers) if (!this.#full.has(id) && !avoided.includes(id)) return hit
+    for (const [id, hit] of takers)
+      if (!this.#full.has(id) && !avoided.includes(id) && (place === ANY || place === kindOf(selector, hit)))
+        return hit
     return undefined
   }
 
   /** Call it after `find` has found nothing. Returns a function that ends the wait. */
   wait(wish: Wish, wake: NonNullable<Waiter['wake']>): () => void {
-    const { selector, chosen, avoided, order } = wish
+    const { selector, avoided, order } = wish
     const waiter: Waiter = { order, wake }
-    const place = isPinned(wish) ? chosen.service.id : ANY
+    const place = placeOf(wish)
     const group = this.#groups.get(selector) ?? {
       takers: selector.takers(),
       queues: new Map<string, Queue[]>(),
@@ -123,11 +131,11 @@ export class Slots {
     let free: LookupHit | undefined
     for (const [selector, { queues }] of this.#groups) {
       const hit = selector.takers().get(id)
-      for (const place of hit === undefined ? [id] : [id, ANY]) {
+      for (const place of hit === undefined ? [id] : [id, kindOf(selector, hit), ANY]) {
         for (const { avoided, waiters } of queues.get(place) ?? []) {
           const first = waiters.peekFront()
           if (first !== undefined && first.order < (next?.order ?? Infinity) && !avoided.includes(id))
-            [next, free] = [first, place === ANY ? hit : undefined]
+            [next, free] = [first, place === id ? undefined : hit]
         }
       }
     }
@@ -141,7 +149,7 @@ export class Slots {
     for (const [selector, group] of this.#groups) {
       const before = group.takers
       group.takers = selector.takers()
-      if (haveSameIds(before, group.takers)) continue
+      if (areAlike(selector, before, group.takers)) continue
       this.#groups.delete(selector)
       for (const { waiters } of [...group.queues.values()].flat()) outdated.push(waiters.toArray())
     }
@@ -153,7 +161,7 @@ export class Slots {
       ...takers.keys(),
       ...queues.keys(),
     ])
-    return new Set(places.filter((place) => place !== ANY))
+    return new Set(places.filter((place) => !place.startsWith(ANY)))
   }
 }
 
@@ -169,16 +177,19 @@ function insert(waiters: Denque<Waiter>, waiter: Waiter): void {
   else waiters.splice(from, 0, waiter)
 }
 
-const haveSameIds = (a: Takers, b: Takers): boolean =>
-  a === b || (a.size === b.size && [...a.keys()].every((id) => b.has(id)))
+const areAlike = (selector: CallSelector, a: Takers, b: Takers): boolean =>
+  a === b ||
+  (a.size === b.size &&
+    [...a].every(([id, hit]) => b.has(id) && kindOf(selector, b.get(id) ?? hit) === kindOf(selector, hit)))
 
-/** A retry is pinned if it has had to go to another version or zone. */
-function isPinned({ selector, avoided }: Wish): boolean {
-  const { balance } = selector.query
-  const takers = selector.takers()
-  return (
-    balance === 'hash' || balance === 'first' || avoided.filter((id) => takers.has(id)).length >= takers.size
-  )
+/** What a call waits for: the id of one instance, a kind of instances, or `ANY`. */
+function placeOf({ selector, chosen, avoided }: Wish): string {
+  const [{ balance }, { id }, takers] = [selector.query, chosen.service, selector.takers()]
+  if (balance === 'hash' || balance === 'first') return id
+  const taker = takers.get(id)
+  if (taker !== undefined) return kindOf(selector, taker)
+  // It tests an instance with a reduced share, or is a retry that has had to go to another version or zone.
+  return avoided.filter((each) => takers.has(each)).length >= takers.size ? id : ANY
 }
 
 const queueIn = (queues: readonly Queue[] | undefined, ids: readonly string[]): Queue | undefined =>

@@ -6,12 +6,20 @@ import { text } from 'node:stream/consumers'
 import { deferred } from '../../src/base/deferred.ts'
 import { systemClock } from '../../src/base/time/system.ts'
 import { createFetch } from '../../src/fetch/index.ts'
+import { acceptsLegacy } from '../../src/fetch/undici-api.ts'
 import { observer } from '../cluster/scripted.ts'
 
 const { registry } = await observer({ clock: systemClock, outlierErrors: Infinity })
 
-async function add(name: string, onStream: (stream: ServerHttp2Stream) => unknown) {
-  const server = createServer().on('stream', (stream) => void onStream(stream.on('error', () => undefined)))
+async function add(name: string, onStream: (stream: ServerHttp2Stream, path: unknown) => unknown) {
+  const server = createServer().on(
+    'stream',
+    (stream, headers) =>
+      void onStream(
+        stream.on('error', () => undefined),
+        headers[':path'],
+      ),
+  )
   await once(server.listen(0, '127.0.0.1'), 'listening')
   return registry.register({ name, version: '1.0.0', timeoutMs: 30_000 }, { server })
 }
@@ -25,8 +33,11 @@ async function echo(stream: ServerHttp2Stream, when?: Promise<unknown>) {
 
 const refuse = (stream: ServerHttp2Stream) => stream.close(constants.NGHTTP2_REFUSED_STREAM)
 
-const call = createFetch(registry, { pool: { useH2c: true, connections: 1 } as object, balance: 'first' })
-const post = (name: string, body: string | Readable = 'order') =>
+const clientWith = (connections: number) =>
+  createFetch(registry, { pool: { useH2c: true, connections } as object, balance: 'first' })
+// undici 7 needs a connection for each call.
+const usual = clientWith(acceptsLegacy() ? 10 : 1)
+const post = (name: string, body: string | Readable = 'order', call = usual) =>
   call(`service://${name}`, { method: 'POST', body, duplex: 'half' }).then(
     (response) => response.text(),
     (error: unknown) => (error as { code: string }).code,
@@ -45,7 +56,7 @@ function gathering(then: () => Promise<unknown> = () => Promise.resolve()) {
 
 await add('Many', gathering())
 await add('Shed', refuse)
-await add('Shed', echo)
+await add('Shed', (stream) => echo(stream))
 await add('Always', refuse)
 let refusals = 1
 await add('Once', (stream) => (refusals-- > 0 ? refuse(stream) : echo(stream)))
@@ -59,7 +70,33 @@ const stopping = await add(
   }),
 )
 
+let charges = 0
+const paid = deferred<unknown>()
+const charged = deferred<unknown>()
+await add('Renewing', (stream, path) => {
+  if (path !== '/last') {
+    charged.resolve(++charges)
+    return echo(stream, paid.promise)
+  }
+  stream.session?.close()
+  stream.respond({}, { endStream: true })
+  return stream.resume()
+})
+
+/** The server ends two sessions while it works on a POST. */
+async function chargeOnce() {
+  const call = clientWith(4)
+  const charge = post('Renewing', 'order', call)
+  await charged.promise
+  await post('Renewing/last', '', call)
+  // undici 8 holds this one back until the POST has ended.
+  await call('service://Renewing/last', { deadlineMs: 500 }).catch(() => undefined)
+  paid.resolve(undefined)
+  return [await charge, charges]
+}
+
 const results = {
+  renewing: await chargeOnce(),
   many: await burst('Many'),
   elsewhere: [await post('Shed'), await post('Shed', Readable.from(['stream']))],
   again: await post('Once', Readable.from(['stream'])),

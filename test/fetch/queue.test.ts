@@ -35,6 +35,24 @@ describe('who gets a waiting call', () => {
     }),
   )
 
+  test.each(['weight', 'shift'])(
+    'a canary gets only its share by %s, although its slot is always free',
+    (how) =>
+      onStage({ pool, versions: 'all', deadlineMs: 60_000 }, async (stage) => {
+        const usual = stage.serve(how === 'weight' ? { weight: 95 } : {})
+        const canary = stage.serve(how === 'weight' ? { weight: 5 } : { version: '1.1.0' })
+        const shift = { service: 'Web', version: '1.1.0', percent: 5, reason: 'a test', forMs: 60_000 }
+        if (how === 'shift') stage.caller.registry.levers.pull({ kind: 'shift', scope: 'node', ...shift })
+        await callTimes(stage, 100)
+        while (canary.open.size > 0) await stage.answer(canary)
+        expect(stage.calls.filter(({ end }) => end === 200)).toHaveLength(5)
+        usual.handle.update({ weight: 1_000 })
+        while (usual.open.size + canary.open.size > 0)
+          await stage.answer(usual.open.size > 0 ? usual : canary)
+        expect(stage.calls.filter(({ end }) => end === 200)).toHaveLength(100)
+      }),
+  )
+
   test('with hash, only its own instance', () =>
     onStage({ pool }, async (stage) => {
       const servers = [stage.serve(), stage.serve(), stage.serve()]

@@ -32,6 +32,7 @@ export class ServerCloser {
   readonly #idle: IdleConnections | undefined
   readonly #closed: Promise<void>
   #onClose = (): void => undefined
+  #isClosing = false
   #endSweep: (() => void) | undefined
   #isDraining = false
 
@@ -70,6 +71,7 @@ export class ServerCloser {
   /** Accepts no more connections, closes the idle ones, and resolves when the last has ended. */
   async close(): Promise<void> {
     const server = this.#server
+    this.#isClosing = true
     // From Node 24 on, the method of an HTTP/2 server sends GOAWAY to all its sessions.
     if (server.listening && this.#sessions.size > 0) Server.prototype.close.call(server)
     else if (server.listening) server.close()
@@ -123,7 +125,7 @@ export class ServerCloser {
   readonly #onStream = (stream: ServerHttp2Stream): void => {
     const { session } = stream
     keepWhileOpen(this.#streams, stream)
-    if (this.#server.listening) stream.on('close', () => this.#server.listening || this.#closeIfIdle(session))
+    if (!this.#isClosing) stream.on('close', () => this.#isClosing && this.#closeIfIdle(session))
     // Its client does not know of the stop, and might never let it become idle.
     else session?.close()
   }

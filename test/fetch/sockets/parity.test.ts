@@ -3,8 +3,9 @@ import { createHash } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
+import { setImmediate } from 'node:timers/promises'
 import * as zlib from 'node:zlib'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createFetch } from '../../../src/fetch/index.ts'
 import { addServer, localRegistry, type Answer } from '../servers.ts'
 
@@ -394,7 +395,7 @@ test('a reader that waits holds the server back', async () => {
       let [written, turns] = [-1, 0]
       // Until nothing has moved for many turns of the event loop.
       while (turns++ < 500) {
-        await new Promise(setImmediate)
+        await setImmediate()
         if (written !== (written = sending.socket?.bytesWritten ?? Infinity)) turns = 0
       }
       let bytes = 0
@@ -403,4 +404,39 @@ test('a reader that waits holds the server back', async () => {
     },
   )
   expect(result).toEqual({ isHeldBack: true, bytes: parts * part.length })
+})
+
+test('a response is of the platform, also if a framework has replaced the global class', async () => {
+  const Platform = Response
+  class Light extends Platform {
+    constructor() {
+      super('of the framework')
+    }
+  }
+  vi.stubGlobal('Response', Light)
+  vi.resetModules()
+  onTestFinished(() => void vi.unstubAllGlobals())
+  const { responseOf } = await import('../../../src/fetch/response.ts')
+  const response = responseOf(null, [], {
+    type: 'basic',
+    url: '',
+    redirected: false,
+    status: 200,
+    statusText: '',
+  })
+  expect([response.constructor, await response.clone().text()]).toEqual([Platform, ''])
+})
+
+test('a stream stays open if its upload is reset', async () => {
+  const registry = await localRegistry()
+  await addServer(registry, (request) => request.once('data', () => request.socket.destroy()))
+  const client = createFetch(registry)
+  const cancel = vi.fn<() => void>()
+  const body = new ReadableStream({
+    pull: (controller) => setImmediate().then(() => controller.enqueue(new Uint8Array(1_000))),
+    cancel,
+  })
+  await expect(client('service://Web', { method: 'POST', body, duplex: 'half' })).rejects.toThrow(/failed/)
+  for (let turn = 0; turn < 10; turn++) await setImmediate()
+  expect(cancel).not.toHaveBeenCalled()
 })

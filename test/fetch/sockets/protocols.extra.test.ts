@@ -29,6 +29,7 @@ describe.each(UNDICI_PACKAGES)('%s', (undici) => {
   test('HTTP/2 shares a connection, sends refused requests again, and finishes accepted ones at a stop', async () => {
     const orders = Array<string>(10).fill('order')
     expect(await runWith(undici, 'http2')).toEqual({
+      renewing: ['order', 1],
       many: orders,
       elsewhere: ['order', 'stream'],
       again: 'stream',
