@@ -182,7 +182,7 @@ describe('the option fetch', () => {
       answer(Object.assign(new Error('not found'), { hostname }), [])
     const withoutDns = new undici.Agent({ connect: { lookup } })
     const { client } = await setUp({
-      fetch: (url) => undici.fetch(url as string, { dispatcher: withoutDns }) as never,
+      fetch: (url) => fetch(url, { dispatcher: withoutDns as never }),
     })
     await expect(client('service://Web')).rejects.toMatchObject({
       code: 'ROLLCALL_FETCH_UNSUPPORTED',

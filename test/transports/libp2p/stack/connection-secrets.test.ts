@@ -37,7 +37,11 @@ const asked = vi.spyOn(ConnectionSecrets.prototype, 'peersWithRemovedSecret')
 /** Waits until no connection has a removed secret, until all are neighbours, and until each has seen a new service of each. */
 async function talk(members: readonly Member[]): Promise<void> {
   await expect
-    .poll(() => [...new Set(asked.mock.contexts)].flatMap((each) => each.peersWithRemovedSecret()))
+    .poll(() =>
+      [...new Set(asked.mock.contexts as ConnectionSecrets[])].flatMap((each) =>
+        each.peersWithRemovedSecret(),
+      ),
+    )
     .toEqual([])
   const name = `Service${members[0]!.registry.services().length}`
   for (const { registry } of members) registry.register({ name, version: '1.0.0' })
