@@ -18,7 +18,10 @@ async function expectFilesToOpen(writer: string, reader: string): Promise<void> 
     identityFile: join(folder, `identity-${port}`),
     listen: `127.0.0.1:${port}`,
   }))
-  const startPeers = (project: string) => Promise.all(places.map((place) => startNode(project, place)))
+  // They form a cluster, because a node that has found one saved peer dials the others only now and then.
+  const seeds = places.map(({ listen }) => listen)
+  const startPeers = (project: string) =>
+    Promise.all(places.map((place) => startNode(project, { ...place, join: seeds })))
 
   const peers = await startPeers(writer)
   const ids = peers.map(({ id }) => id).sort()
@@ -26,6 +29,8 @@ async function expectFilesToOpen(writer: string, reader: string): Promise<void> 
   await expect.poll(() => peersOf(before)).toEqual(ids)
   for (const node of [before, ...peers]) await node.ask('close')
   const identity = await readFile(files.identityFile)
+  const state = await readFile(files.stateFile, 'utf8')
+  for (const id of ids) expect(state).toContain(id)
 
   await startPeers(reader)
   // It has another port and no seed, so only the state file can lead it to the others.
