@@ -27,7 +27,7 @@ const server = createServer((_request, response) => {
 await once(server.listen(0, '127.0.0.1'), 'listening')
 const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 
-const registry = await createRegistry({ name, join, profile: 'lan' })
+const registry = await createRegistry({ logger: false, name, join, profile: 'lan' })
 const health = { readiness: { check: () => !isBroken, periodMs: RENEW_MS, fall: 1 } }
 registry.register({ name: 'orders', version: '1.0.0', address }, { monitor: Monitor.of(server), health })
 

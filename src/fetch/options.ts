@@ -43,7 +43,7 @@ export interface CallerOptions {
    *
    * Each instance has its own pool.
    */
-  readonly pool?: Pool.Options | undefined
+  readonly pool?: (Pool.Options & { readonly useH2c?: boolean }) | undefined
 }
 
 export interface FetchOptions extends RequestOptions, CallerOptions {

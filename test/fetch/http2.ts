@@ -34,7 +34,7 @@ async function echo(stream: ServerHttp2Stream, when?: Promise<unknown>) {
 const refuse = (stream: ServerHttp2Stream) => stream.close(constants.NGHTTP2_REFUSED_STREAM)
 
 const clientWith = (connections: number) =>
-  createFetch(registry, { pool: { useH2c: true, connections } as object, balance: 'first' })
+  createFetch(registry, { pool: { useH2c: true, connections }, balance: 'first' })
 // undici 7 needs a connection for each call.
 const usual = clientWith(acceptsLegacy() ? 10 : 1)
 const post = (name: string, body: string | Readable = 'order', call = usual) =>
