@@ -30,7 +30,7 @@ test('no call passes msw, whenever its client and its connection were made', asy
         return [
           (path, init) => call('service://Billing' + path, init),
           (path, init) => limited('service://Billing' + path, init),
-          (path, init) => withDomain('http://127.0.0.1:3000' + path, init),
+          (path, init) => withDomain('http://billing.svc' + path, init),
           (path, init) => fetch('http://billing.rollcall' + path, { ...init, dispatcher: services }),
         ]
       }

@@ -53,6 +53,34 @@ describe('who gets a waiting call', () => {
       }),
   )
 
+  test.each([
+    ['weighted', 1],
+    ['round-robin', 7],
+  ] as const)(
+    'with %s, a new call whose choice is full takes a free instance of weight %i',
+    (balance, weight) =>
+      onStage({ pool, balance }, async (stage) => {
+        const [, free] = [stage.serve(), stage.serve({ weight })]
+        await callTimes(stage, 2)
+        for (let number = 2; number < 6; number++) {
+          await stage.answer(free)
+          await callTimes(stage, 1)
+          expect(numbersAt(free)).toEqual([number])
+        }
+      }),
+  )
+
+  test('a retry that has only an older version left waits for that', () =>
+    onStage({ pool, retry: ONE_RETRY }, async (stage) => {
+      const [old, fresh] = [stage.serve(), stage.serve({ version: '1.1.0' })]
+      stage.call({ requirement: '=1.0.0' })
+      await callTimes(stage, 1)
+      await stage.answer(fresh, 503)
+      expect([numbersAt(old), numbersAt(fresh)]).toEqual([[0], []])
+      await stage.answer(old)
+      expect(numbersAt(old)).toEqual([1])
+    }))
+
   test('with hash, only its own instance', () =>
     onStage({ pool }, async (stage) => {
       const servers = [stage.serve(), stage.serve(), stage.serve()]
