@@ -35,10 +35,10 @@ interface Group {
   readonly queues: Map<string, Queue[]>
 }
 
-/** No id begins with this. */
+/** The place of a call that may use any instance, and the start of each kind. No id of an instance begins with it. */
 const ANY = ' '
 
-/** A call may change only between instances of one kind. Otherwise a canary would get as many calls as it has slots. */
+/** A waiting call moves only between instances of one kind. Otherwise a canary would get a call whenever it has a free slot. */
 const kindOf = ({ query }: CallSelector, { service }: LookupHit): string =>
   `${ANY}${service.version} ${query.balance === 'weighted' ? service.weight : ''}`
 
