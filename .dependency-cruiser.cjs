@@ -17,7 +17,7 @@ const INTERNALS = '^src/tracker/internals\\.ts$'
 
 const USERS_OF_INTERNALS = [
   '^src/(tracker|registry|presence)/',
-  '^src/(pile-up|console/server/console|fetch/(call|caller|one-service|pools)|testing/serve-in-memory|grpc/load-balancer|metrics/samples|service/(serve|wait-report))\\.ts$',
+  '^src/(console/server/console|grpc/load-balancer|metrics/samples|service/(serve|wait-report))\\.ts$',
 ]
 
 const only = (from, allowed) => ({
@@ -114,7 +114,7 @@ module.exports = {
     only('presence', [
       '^node_modules/(denque|partysocket|(@types/)?phoenix)/',
       '^src/core/(frame|json)\\.ts$',
-      '^src/tracker/(arguments|ports|tracker|types|trust/entry-kinds|monitors/(connections|follow|monitor))\\.ts$',
+      '^src/tracker/(arguments|local-node|ports|tracker|types|trust/entry-kinds|monitors/(connections|follow|monitor))\\.ts$',
       '^(node:)?(crypto|events|util)$',
     ]),
     only('optional-packages', ['^node_modules/(@grpc/grpc-js|@opentelemetry/api|prom-client|undici)/']),
@@ -179,10 +179,10 @@ module.exports = {
       '^node_modules/@humanwhocodes/momoa/',
       '^(node:)?(buffer|crypto|http|net|timers/promises|util)$',
     ]),
-    // It runs in a browser: of the rest it knows only types, and how to hide passwords.
+    // It runs in a browser: of the rest it knows only types, and two pure rules.
     only('http/page/client', [
       '^src/base/passwords\\.ts$',
-      '^src/registry/(api/(types|lookups|levers|events)|operations/(doctor|journal)/types)\\.ts$',
+      '^src/registry/(api/(types|lookups|levers|events|obedience)|operations/(doctor|journal)/types)\\.ts$',
       '^src/tracker/(ports|types|diagnostics/diagnostics)\\.ts$',
       '^src/http/streams/status\\.ts$',
       '^node_modules/(preact|eventsource-parser)/',

@@ -1,5 +1,4 @@
 import { keyOfAllVersions, sharedByCopies } from './base/copies.ts'
-import { internalsOf } from './tracker/internals.ts'
 import type { Tracker } from './tracker/tracker.ts'
 
 interface OpenNodes {
@@ -17,7 +16,7 @@ export function warnOfPileUp(tracker: Tracker, cluster: string | undefined): voi
   const key = JSON.stringify([cluster, tracker.name])
   const count = (open.counts.get(key) ?? 0) + 1
   open.counts.set(key, count)
-  internalsOf(tracker).attach({
+  tracker.attach({
     close: () => {
       const left = (open.counts.get(key) ?? 1) - 1
       if (left > 0) open.counts.set(key, left)

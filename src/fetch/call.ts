@@ -17,7 +17,6 @@ import type { CallPlan } from './options.ts'
 import { retryAfterMs } from './retry-after.ts'
 import type { RetryBudget } from './retry-budget.ts'
 import type { Slots, Wish } from './slots.ts'
-import { internalsOf } from '../tracker/internals.ts'
 
 export interface CallContext {
   readonly registry: Registry
@@ -224,7 +223,7 @@ export class Call {
     const [{ registry, oneService }, { service, plan }] = [this.#context, this.#request]
     if (registry.closed) return new RollcallError('ROLLCALL_CLOSED')
     const [code, problem] = miss === undefined ? NO_OTHER : MISSES[miss]
-    const causes = internalsOf(registry.tracker).thaw.isBehind
+    const causes = registry.local.thaw.isBehind
       ? [STILL_BEHIND]
       : ((miss && registry.whyMissed(service, plan.requirement, plan.lookup)) ?? [])
     return this.#error(code, [problem, ...causes, ...(oneService?.whyNoWait ?? [])].join('. '))
@@ -235,7 +234,7 @@ export class Call {
     const { registry, oneService } = this.#context
     // The wait for an instance covers it.
     if (oneService?.mayWait === true) return false
-    return !this.#hasWaited && this.#leftMs > 0 && internalsOf(registry.tracker).thaw.isBehind
+    return !this.#hasWaited && this.#leftMs > 0 && registry.local.thaw.isBehind
   }
 
   get #mayWaitForInstance(): boolean {
@@ -270,7 +269,7 @@ export class Call {
         ? Math.min(this.#request.plan.timeoutMs ?? SERVICE_DEFAULTS.timeoutMs, this.#leftMs)
         : Math.max(0, Math.min(this.#waitLeftMs(waitsIn), untilRedialMs))
     const timer = setDeadline(this.#context.clock, end, limitMs)
-    const stopWaiting = waitsIn?.wait(end) ?? internalsOf(registry.tracker).thaw.whenOver(end)
+    const stopWaiting = waitsIn?.wait(end) ?? registry.local.thaw.whenOver(end)
     return { cancel }
   }
 

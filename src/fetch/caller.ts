@@ -22,7 +22,6 @@ import { Pools } from './pools.ts'
 import { RetryBudget } from './retry-budget.ts'
 import { undici } from './undici-api.ts'
 import { isLong } from './upload.ts'
-import { internalsOf } from '../tracker/internals.ts'
 
 /** RFC 9110, section 9.2.2. */
 const isIdempotentMethod = (method: string): boolean =>
@@ -50,7 +49,7 @@ export class Caller {
   /** Throws `ROLLCALL_PACKAGE_ABSENT` or `ROLLCALL_PACKAGE_MISMATCH`. */
   constructor(registry: Registry, options: ResolvedCallerOptions, oneService?: OneService) {
     undici()
-    const clock = (this.clock = internalsOf(registry.tracker).clock)
+    const clock = (this.clock = registry.clock)
     const budgets = new GenerationCache<string, RetryBudget>(MAX_BUDGETS)
     const budgetOf = (service: string): RetryBudget => {
       let budget = budgets.get(service)
@@ -106,7 +105,7 @@ export class Caller {
    * may be closed although Node has not read that yet.
    */
   #renewConnections(): void {
-    const { pauses } = internalsOf(this.#context.registry.tracker).thaw
+    const { pauses } = this.#context.registry.local.thaw
     const { fetch } = globalThis
     if ((this.#fetch === fetch && this.#pauses === pauses) || this.#closing !== undefined) return
     this.#pauses = pauses

@@ -2,7 +2,6 @@ import { queueMicrotask } from '../base/timers.ts'
 import { NOTHING } from '../registry/definition/definition.ts'
 import type { ServiceDefinition } from '../registry/api/types.ts'
 import type { Registry } from '../registry/registry.ts'
-import { internalsOf } from '../tracker/internals.ts'
 import { functionOfPath } from './declared-options.ts'
 import type { CallPlan } from './options.ts'
 
@@ -80,7 +79,7 @@ export class OneService {
     const unsubscribe = registry.watch(this.definition.name, undefined, ANY_INSTANCE).subscribe(this.#wakeAll)
     const detach = registry.attach({ close: () => Promise.resolve().then(this.#wakeAll) })
     // The service may run on a seed.
-    const endSearch = internalsOf(registry.tracker).catchingUp.seedSearch.begin()
+    const endSearch = registry.local.catchingUp.seedSearch.begin()
     return () => {
       endSearch()
       unsubscribe()

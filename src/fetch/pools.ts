@@ -4,7 +4,6 @@ import { queueMicrotask } from '../base/timers.ts'
 import { endpointOf, httpOriginOf } from '../registry/definition/address.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'
-import { internalsOf } from '../tracker/internals.ts'
 import { closedWhenUsed, openPool, type Connections, type OpenSimulated } from './connections.ts'
 import { Slots } from './slots.ts'
 
@@ -96,7 +95,7 @@ export class Pools {
     }
     const options = { ...this.#options, ...OPTIONS_OF_USE[use] }
     const events = { drained: free, unused, closedWhenUsed }
-    const { transport } = internalsOf(this.#registry.tracker)
+    const { transport } = this.#registry.local
     const simulated = transport.simulatedServer?.(origin) as OpenSimulated | undefined
     const connections = simulated?.(options, events) ?? openPool(origin, options, events)
     const made: InstancePool = {

@@ -1,9 +1,10 @@
 import type { Timer } from '../base/time/clock.ts'
 import type { Entry, NodeId } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
-import { internalsOf } from '../tracker/internals.ts'
-import type { Tracker } from '../tracker/tracker.ts'
+import type { PresenceNode } from './node.ts'
 import { idOf } from './notes.ts'
+
+type Local = Pick<PresenceNode, 'clock' | 'progress'>
 
 const MIN_CHECK_MS = 250
 const NO_FIELDS = Object.freeze({})
@@ -20,28 +21,28 @@ interface Dropped {
  * when it has the entries of their owner again, or when the owner goes down.
  */
 export class DroppedKeys {
-  readonly #tracker: Tracker
+  readonly #local: Local
   readonly #checkMs: number
   readonly #onKnown: (entry: Entry<Json>) => void
   readonly #owners = new Map<NodeId, Dropped>()
   #timer: Timer | undefined
 
   /** @param onKnown - called for each key, at least `graceMs` after the tracker shows the truth about it again */
-  constructor(tracker: Tracker, graceMs: number, onKnown: (entry: Entry<Json>) => void) {
-    this.#tracker = tracker
+  constructor(local: Local, graceMs: number, onKnown: (entry: Entry<Json>) => void) {
+    this.#local = local
     this.#checkMs = Math.max(MIN_CHECK_MS, graceMs)
     this.#onKnown = onKnown
   }
 
   /** Remembers the key of an entry that has left, if the node has dropped it. */
   noteLeave(entry: Entry<Json>): void {
-    if (!internalsOf(this.#tracker).progress.lacksEntriesOf(entry.node)) return
+    if (!this.#local.progress.lacksEntriesOf(entry.node)) return
     const entries = this.#owners.get(entry.node)?.entries ?? new Map<string, Entry<Json>>()
     this.#owners.set(entry.node, {
       entries: entries.set(idOf(entry), { ...entry, meta: NO_FIELDS }),
       isOver: false,
     })
-    this.#timer ??= internalsOf(this.#tracker).clock.setTimer(this.#check, this.#checkMs)
+    this.#timer ??= this.#local.clock.setTimer(this.#check, this.#checkMs)
   }
 
   noteJoin(entry: Entry<Json>): void {
@@ -66,13 +67,10 @@ export class DroppedKeys {
     const known: Entry<Json>[][] = []
     for (const [node, dropped] of this.#owners) {
       const wasOver = dropped.isOver
-      dropped.isOver = !internalsOf(this.#tracker).progress.lacksEntriesOf(node)
+      dropped.isOver = !this.#local.progress.lacksEntriesOf(node)
       if (wasOver && dropped.isOver && this.#owners.delete(node)) known.push([...dropped.entries.values()])
     }
-    this.#timer =
-      this.#owners.size > 0
-        ? internalsOf(this.#tracker).clock.setTimer(this.#check, this.#checkMs)
-        : undefined
+    this.#timer = this.#owners.size > 0 ? this.#local.clock.setTimer(this.#check, this.#checkMs) : undefined
     for (const entry of known.flat()) this.#onKnown(entry)
   }
 }

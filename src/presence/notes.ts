@@ -3,13 +3,14 @@ import { isRecord } from '../base/validation.ts'
 import type { Entry } from '../core/frame.ts'
 import type { Json, JsonObject } from '../core/json.ts'
 import { Monitor } from '../tracker/monitors/monitor.ts'
-import { internalsOf } from '../tracker/internals.ts'
-import type { Tracker } from '../tracker/tracker.ts'
+import type { PresenceNode } from './node.ts'
 import { isUserTopic } from './arguments.ts'
+
+type Local = Pick<PresenceNode, 'tracker' | 'clock' | 'progress'>
 
 /** Short-lived entries of the library, by which a node tells the others of users who have left. */
 export class Notes {
-  readonly #tracker: Tracker
+  readonly #local: Local
   readonly #topic: string
   readonly #lifeMs: number
   /** The notes of a while share a monitor and a timer. */
@@ -18,15 +19,15 @@ export class Notes {
   #count = 0
 
   /** @param lifeMs - a note stays for at least so long */
-  constructor(tracker: Tracker, topic: string, lifeMs: number) {
-    this.#tracker = tracker
+  constructor(local: Local, topic: string, lifeMs: number) {
+    this.#local = local
     this.#topic = topic
     this.#lifeMs = lifeMs
   }
 
   /** Returns the ref of the note, or undefined if there is no room for it. */
   tellOf({ topic, key, ref, meta }: Entry<Json>, more: JsonObject = {}): number | undefined {
-    if (!internalsOf(this.#tracker).progress.canAddNote()) return undefined
+    if (!this.#local.progress.canAddNote()) return undefined
     // The longest meta does not fit into another one.
     return (
       this.write({ topic, key, ref, meta, ...more }) ?? this.write({ topic, key, ref, meta: {}, ...more })
@@ -36,19 +37,19 @@ export class Notes {
   /** Returns undefined if a limit refuses the note. */
   write(meta: JsonObject): number | undefined {
     try {
-      return this.#tracker.track(this.#monitor(), this.#topic, String(this.#count++), meta)
+      return this.#local.tracker.track(this.#monitor(), this.#topic, String(this.#count++), meta)
     } catch {
       return undefined
     }
   }
 
   close(): void {
-    if (this.#waves.size > 0) this.#tracker.flush()
+    if (this.#waves.size > 0) this.#local.tracker.flush()
     for (const monitor of this.#waves.keys()) this.#end(monitor)
   }
 
   #monitor(): Monitor {
-    const { clock } = internalsOf(this.#tracker)
+    const { clock } = this.#local
     if (this.#wave !== undefined && clock.now() < this.#wave.until) return this.#wave.monitor
     const monitor = new Monitor()
     this.#wave = { monitor, until: clock.now() + this.#lifeMs / 4 }

@@ -3,8 +3,7 @@ import type { Entry } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import type { Timer } from '../base/time/clock.ts'
 import { setDeadline } from '../base/time/deadline.ts'
-import { internalsOf } from '../tracker/internals.ts'
-import type { Tracker } from '../tracker/tracker.ts'
+import type { PresenceNode } from './node.ts'
 import { DroppedKeys } from './dropped-keys.ts'
 
 type Entries = readonly Entry<Json>[]
@@ -34,7 +33,7 @@ interface Wave {
 
 /** The keys that are online: they have an entry, had one less than `graceMs` ago, or had one that a full node has dropped. */
 export class OnlineKeys {
-  readonly #tracker: Tracker
+  readonly #local: PresenceNode
   readonly #graceMs: number
   readonly #onOffline: OnOffline
   readonly #topics = new ChurnMap<string, ChurnMap<string, true>>()
@@ -44,13 +43,13 @@ export class OnlineKeys {
   readonly #dropped: DroppedKeys
   #waveOfTurn: Wave | undefined
 
-  constructor(tracker: Tracker, graceMs: number, onOffline: OnOffline) {
-    this.#tracker = tracker
+  constructor(local: PresenceNode, graceMs: number, onOffline: OnOffline) {
+    this.#local = local
     this.#graceMs = graceMs
     this.#onOffline = onOffline
-    this.#dropped = new DroppedKeys(tracker, graceMs, (entry) => {
+    this.#dropped = new DroppedKeys(local, graceMs, (entry) => {
       const isHeld = this.heldIn(entry.topic)?.get(entry.key) !== undefined
-      if (!tracker.closed && !isHeld && this.#hasNoEntry(entry)) this.#goOffline(entry, false)
+      if (!local.tracker.closed && !isHeld && this.#hasNoEntry(entry)) this.#goOffline(entry, false)
     })
   }
 
@@ -69,7 +68,7 @@ export class OnlineKeys {
 
   /** An entry, without its meta, of each key of which a full node has dropped all entries. */
   dropped(): Entry<Json>[] {
-    return this.#dropped.all().filter(({ topic, key }) => !internalsOf(this.#tracker).has(topic, key))
+    return this.#dropped.all().filter(({ topic, key }) => !this.#local.has(topic, key))
   }
 
   /** The last entry of each key that is in its grace. */
@@ -107,7 +106,7 @@ export class OnlineKeys {
 
   /** The last entry of each online key that has none on another node. */
   endingWithNode(): Entry<Json>[] {
-    return this.#lastEntries((entries) => entries.every(({ node }) => node === this.#tracker.id))
+    return this.#lastEntries((entries) => entries.every(({ node }) => node === this.#local.tracker.id))
   }
 
   close(): void {
@@ -120,15 +119,13 @@ export class OnlineKeys {
 
   /** True for an online key that neither the tracker nor the dropped entries have. */
   #hasNoEntry(entry: Entry<Json>): boolean {
-    return (
-      this.has(entry) && !internalsOf(this.#tracker).has(entry.topic, entry.key) && !this.#dropped.has(entry)
-    )
+    return this.has(entry) && !this.#local.has(entry.topic, entry.key) && !this.#dropped.has(entry)
   }
 
   #lastEntries(isWanted: (entries: Entries) => boolean): Entry<Json>[] {
     return this.#topics.keys().flatMap((topic) =>
       this.of(topic).flatMap((key) => {
-        const entries = this.#tracker.getByKey(topic, key)
+        const entries = this.#local.tracker.getByKey(topic, key)
         if (!isWanted(entries)) return []
         return entries.at(-1) ?? this.heldIn(topic)?.get(key)?.entry ?? []
       }),
@@ -143,7 +140,7 @@ export class OnlineKeys {
   /** Returns the entry that was held for the key until now. */
   #hold(entry: Entry<Json>): Entry<Json> | undefined {
     const earlier = this.#release(entry)
-    const leave = { entry, at: internalsOf(this.#tracker).clock.now() }
+    const leave = { entry, at: this.#local.clock.now() }
     this.#held.set(
       entry.topic,
       (this.#held.get(entry.topic) ?? new ChurnMap<string, Leave>()).set(entry.key, leave),
@@ -161,7 +158,7 @@ export class OnlineKeys {
   }
 
   #startWave(): Wave {
-    const { clock } = internalsOf(this.#tracker)
+    const { clock } = this.#local
     const startGrace = (): void => {
       this.#waveOfTurn = undefined
       wave.timer = setDeadline(clock, () => this.#expire(wave), this.#graceMs)
@@ -175,7 +172,7 @@ export class OnlineKeys {
     this.#waves.delete(wave)
     for (const leave of wave.leaves.reverse()) {
       // The keys that are left belong to `endingWithNode`.
-      if (this.#tracker.closed) return
+      if (this.#local.tracker.closed) return
       const { topic, key } = leave.entry
       if (this.heldIn(topic)?.get(key) !== leave) continue
       this.#release(leave.entry)

@@ -14,6 +14,7 @@ import { checkedMeta, checkTopic, isUserTopic, keyOf, keysOf, monitorOf } from '
 import type { Listener } from './feed.ts'
 import { group } from './messages.ts'
 import type { Row } from './metas.ts'
+import type { PresenceNode } from './node.ts'
 import { resolvePresenceOptions, type PresenceOptions } from './options.ts'
 import { Presenter } from './presenter.ts'
 import { Responsibility } from './responsibility.ts'
@@ -54,7 +55,7 @@ type MetaOut<Topics, Topic extends string> = MetaOf<Topics, Topic, JsonObject>
  * @typeParam Topics - the type of the metas of each topic, as for `Tracker`
  */
 export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
-  readonly #tracker: Tracker
+  readonly #local: PresenceNode
   readonly #presenter: Presenter
   readonly #state: RoomState
   readonly #responsibilities: Readonly<Record<'online' | 'offline', Responsibility>>
@@ -65,27 +66,27 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   #closed = false
 
   /** @internal Use `createPresence`. */
-  constructor(tracker: Tracker, options: PresenceOptions) {
+  constructor(local: PresenceNode, options: PresenceOptions) {
     super(['online', 'offline', 'status', 'problem', 'close'])
     const resolved = resolvePresenceOptions(options)
-    this.#tracker = tracker
+    this.#local = local
     this.#graceMs = resolved.graceMs
-    this.#maxMetaBytes = internalsOf(tracker).options.maxMetaBytes
+    this.#maxMetaBytes = local.options.maxMetaBytes
     this.#checkOpen()
     this.#presenter = new Presenter(
       resolved,
-      internalsOf(tracker).clock,
+      local.clock,
       (topic, error) => this.closed || this.dispatch('problem', { topic, error }),
     )
-    this.#state = new RoomState(tracker, resolved.graceMs, this.#presenter, (event, entries) => {
+    this.#state = new RoomState(local, resolved.graceMs, this.#presenter, (event, entries) => {
       for (const entry of entries) this.#reporter?.changed(entry, event === 'online')
       this.#report(event, entries)
     })
     this.#responsibilities = {
-      online: new Responsibility(tracker, 'online'),
-      offline: new Responsibility(tracker, 'offline'),
+      online: new Responsibility(local, 'online'),
+      offline: new Responsibility(local, 'offline'),
     }
-    tracker.on('close', this.#onNodeClosed)
+    local.tracker.on('close', this.#onNodeClosed)
   }
 
   /** @internal */
@@ -98,7 +99,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     if (event !== 'status') this.#responsibilities[event].claim()
     else
       this.#reporter ??= new StatusReporter(
-        this.#tracker,
+        this.#local,
         this.#state.onlineKeys,
         this.#graceMs,
         this.#reportStatuses,
@@ -107,12 +108,12 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
 
   /** @internal */
   get clock(): Clock {
-    return internalsOf(this.#tracker).clock
+    return this.#local.clock
   }
 
   /** @internal */
   get tracker(): Tracker {
-    return this.#tracker
+    return this.#local.tracker
   }
 
   /** @internal Whether this is the presence of the cluster that fires `status`. */
@@ -127,7 +128,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
 
   /** True after `close`, and when the node is closing. */
   get closed(): boolean {
-    return this.#closed || this.#tracker.closed
+    return this.#closed || this.#local.tracker.closed
   }
 
   /**
@@ -160,7 +161,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     // A getter of the meta may have ended the connection.
     if (fields === undefined || monitor.closed) return false
     this.#checkOpen()
-    this.#tracker.track(monitor, topic, keyOf(key), fields)
+    this.#local.tracker.track(monitor, topic, keyOf(key), fields)
     return true
   }
 
@@ -171,15 +172,12 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     key: PresenceKey,
     meta: MetaIn<Topics, Topic> = {} as MetaIn<Topics, Topic>,
   ): boolean {
-    const ref = internalsOf(this.#tracker).monitored.get(monitorOf(connection), topic, keyOf(key))
+    const ref = this.#local.monitored.get(monitorOf(connection), topic, keyOf(key))
     if (ref === undefined) return this.track(connection, topic, key, meta)
     checkTopic(topic)
     const isSame =
       !this.closed &&
-      isDeepStrictEqual(
-        checkedMeta(meta, this.#maxMetaBytes),
-        internalsOf(this.#tracker).progress.ownEntry(ref)?.meta,
-      )
+      isDeepStrictEqual(checkedMeta(meta, this.#maxMetaBytes), this.#local.progress.ownEntry(ref)?.meta)
     return isSame || this.update(connection, topic, key, () => meta)
   }
 
@@ -198,7 +196,9 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     if (monitor.closed) return false
     this.#checkOpen()
     const next = (typeof meta === 'function' ? meta : () => meta) as (old: Json) => unknown
-    this.#tracker.update(monitor, topic, keyOf(key), (old) => checkedMeta(next(old), this.#maxMetaBytes))
+    this.#local.tracker.update(monitor, topic, keyOf(key), (old) =>
+      checkedMeta(next(old), this.#maxMetaBytes),
+    )
     return true
   }
 
@@ -207,11 +207,9 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     if (topic !== undefined) checkTopic(topic)
     const monitor = monitorOf(connection)
     const isAll = topic === undefined && key === undefined
-    const topics = isAll
-      ? internalsOf(this.#tracker).monitored.topicsOf(monitor).filter(isUserTopic)
-      : [topic]
+    const topics = isAll ? this.#local.monitored.topicsOf(monitor).filter(isUserTopic) : [topic]
     for (const each of topics)
-      this.#tracker.untrack(monitor, each, key === undefined ? undefined : keyOf(key))
+      this.#local.tracker.untrack(monitor, each, key === undefined ? undefined : keyOf(key))
   }
 
   /** The metas of a topic from all nodes, grouped by key. It reads the local copy, without `show` and `fetch`. */
@@ -327,7 +325,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     this.#stopReporting()
     if (this.#closed) return
     this.#closed = true
-    this.#tracker.off('close', this.#onNodeClosed)
+    this.#local.tracker.off('close', this.#onNodeClosed)
     this.#state.close()
     this.#presenter.close()
     for (const responsibility of Object.values(this.#responsibilities)) responsibility.release()
@@ -389,8 +387,8 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   #report(event: 'online' | 'offline', entries: readonly Entry<Json>[]): void {
     if (entries.length === 0 || this.listenerCount(event) === 0) return
     this.#events.push(() => {
-      const { id } = this.#tracker
-      const { catchingUp } = internalsOf(this.#tracker)
+      const { id } = this.#local.tracker
+      const { catchingUp } = this.#local
       const { isMine } = this.#responsibilities[event]
       // The first sync brings users who came long ago, perhaps before it brings the older claims.
       const isOldNews = event === 'online' && catchingUp.expectsFirstSync
@@ -429,7 +427,7 @@ export function createPresence<Topics = AnyTopics>(
   options: PresenceOptions = {},
 ): Presence<Topics> {
   const tracker = isRecord(node) && 'tracker' in node ? node['tracker'] : node
-  if (tracker instanceof Tracker) return new Presence<Topics>(tracker, options)
+  if (tracker instanceof Tracker) return new Presence<Topics>({ ...internalsOf(tracker), tracker }, options)
   if (hasMethods(tracker, ['track', 'getByKey', 'nodes']))
     throw argumentError('The node', node, `it ${OTHER_COPY}`)
   throw argumentError('The node', node, 'must be a tracker or a registry. Did you forget an await?')

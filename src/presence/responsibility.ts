@@ -2,9 +2,10 @@ import type { Entry } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import { Monitor } from '../tracker/monitors/monitor.ts'
 import type { Timer } from '../base/time/clock.ts'
-import { internalsOf } from '../tracker/internals.ts'
-import type { Tracker } from '../tracker/tracker.ts'
+import type { PresenceNode } from './node.ts'
 import { CLAIM_TOPICS } from '../tracker/trust/entry-kinds.ts'
+
+type Local = Pick<PresenceNode, 'tracker' | 'clock'>
 
 const RETRY_MS = 1_000
 /** The claims of nodes that began to listen together with this one may be on their way for so long. */
@@ -15,28 +16,28 @@ const SPREAD_MS = 1_000
  * that starts changes nothing, and a claim leaves together with the users of its node.
  */
 export class Responsibility {
-  readonly #tracker: Tracker
+  readonly #local: Local
   /** Of the claims. The meta of a claim is its rank. */
   readonly #topic: string
   #claim: { readonly monitor: Monitor; readonly at: number; ref?: number; retry?: Timer } | undefined
 
-  constructor(tracker: Tracker, event: keyof typeof CLAIM_TOPICS) {
-    this.#tracker = tracker
+  constructor(local: Local, event: keyof typeof CLAIM_TOPICS) {
+    this.#local = local
     this.#topic = CLAIM_TOPICS[event]
   }
 
   get isMine(): boolean {
     let oldest: Entry<Json> | undefined
     for (const claim of this.#claims) if (oldest === undefined || isOlder(claim, oldest)) oldest = claim
-    return oldest === undefined || (oldest.node === this.#tracker.id && oldest.ref === this.#claim?.ref)
+    return oldest === undefined || (oldest.node === this.#local.tracker.id && oldest.ref === this.#claim?.ref)
   }
 
   /** Whether this node listens, and no other one does. */
   get isLast(): boolean {
-    const tracker = this.#tracker
+    const { tracker, clock } = this.#local
     if (this.#claim === undefined || this.#claims.some(({ node }) => node !== tracker.id)) return false
     return (
-      internalsOf(tracker).clock.now() >= this.#claim.at + SPREAD_MS ||
+      clock.now() >= this.#claim.at + SPREAD_MS ||
       tracker
         .nodes()
         .slice(1)
@@ -46,21 +47,18 @@ export class Responsibility {
 
   /** Idempotent. */
   claim(): void {
-    const tracker = this.#tracker
+    const { tracker, clock } = this.#local
     if (this.#claim !== undefined || tracker.closed) return
-    this.#claim = { monitor: new Monitor(), at: internalsOf(tracker).clock.now() }
+    this.#claim = { monitor: new Monitor(), at: clock.now() }
     const claim = this.#claim
     // The clock of this node may be behind.
-    const rank = Math.max(
-      internalsOf(tracker).clock.wallNow(),
-      ...this.#claims.map((other) => rankOf(other) + 1),
-    )
+    const rank = Math.max(clock.wallNow(), ...this.#claims.map((other) => rankOf(other) + 1))
     try {
       claim.ref = tracker.track(claim.monitor, this.#topic, 'listener', rank)
       tracker.flush()
     } catch {
       // The node writes too fast, which must not make `on` throw.
-      claim.retry = internalsOf(tracker).clock.setTimer(() => {
+      claim.retry = clock.setTimer(() => {
         this.release()
         this.claim()
       }, RETRY_MS)
@@ -73,11 +71,11 @@ export class Responsibility {
     this.#claim = undefined
     claim.retry?.cancel()
     claim.monitor.close()
-    if (!this.#tracker.closed) this.#tracker.flush()
+    if (!this.#local.tracker.closed) this.#local.tracker.flush()
   }
 
   get #claims(): Entry<Json>[] {
-    return this.#tracker.list(this.#topic)
+    return this.#local.tracker.list(this.#topic)
   }
 }
 

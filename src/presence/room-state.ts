@@ -1,7 +1,6 @@
 import type { Entry } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
-import { internalsOf } from '../tracker/internals.ts'
-import type { Tracker } from '../tracker/tracker.ts'
+import type { PresenceNode } from './node.ts'
 import type { Diff } from '../tracker/types.ts'
 import { isUserTopic } from './arguments.ts'
 import type { FeedSource } from './feed.ts'
@@ -22,60 +21,60 @@ export class RoomState {
   readonly subscriptions: Subscriptions
   /** Those with `grace`. They also see the last meta of each key that is not offline yet. */
   readonly graceSubscriptions: Subscriptions
-  readonly #tracker: Tracker
+  readonly #local: PresenceNode
   readonly #report: Report
   readonly #visits: Visits
   /** Made by the first call of `topicsOf`. */
   #topicsByKey: MultiMap<string> | undefined
   #isClosed = false
 
-  constructor(tracker: Tracker, graceMs: number, presenter: Presenter, report: Report) {
-    this.#tracker = tracker
+  constructor(local: PresenceNode, graceMs: number, presenter: Presenter, report: Report) {
+    this.#local = local
     this.#report = report
-    this.#visits = new Visits(tracker, graceMs)
+    this.#visits = new Visits(local, graceMs)
     const sourceOf = (grace: boolean): FeedSource => ({
       rows: (topic, keys) => this.rows(topic, keys, grace),
       count: (topic) => this.count(topic, grace),
-      firstSync: () => internalsOf(tracker).catchingUp.firstSync(),
+      firstSync: () => local.catchingUp.firstSync(),
       show: (topic, rows) => presenter.show(topic, rows),
       fetch: presenter.fetch,
     })
-    this.subscriptions = new Subscriptions(sourceOf(false), internalsOf(tracker).clock)
-    this.graceSubscriptions = new Subscriptions(sourceOf(true), internalsOf(tracker).clock)
-    this.onlineKeys = new OnlineKeys(tracker, graceMs, (last, wasHeld) => {
+    this.subscriptions = new Subscriptions(sourceOf(false), local.clock)
+    this.graceSubscriptions = new Subscriptions(sourceOf(true), local.clock)
+    this.onlineKeys = new OnlineKeys(local, graceMs, (last, wasHeld) => {
       if (wasHeld) this.graceSubscriptions.publish({ joins: [], updates: [], leaves: [last] }, this.metas)
       report('offline', [last])
     })
-    for (const topic of this.topics()) this.onlineKeys.apply(tracker.list(topic), [])
-    tracker.on('diff', this.#apply)
+    for (const topic of this.topics()) this.onlineKeys.apply(local.tracker.list(topic), [])
+    local.tracker.on('diff', this.#apply)
   }
 
   rows(topic: string, keys?: Iterable<string>, grace = false): Row[] {
     const held = grace ? this.onlineKeys.heldIn(topic) : undefined
     const entries =
       keys === undefined
-        ? this.#tracker.list(topic).concat(Array.from(held?.values() ?? [], ({ entry }) => entry))
-        : [...keys].flatMap((key) => held?.get(key)?.entry ?? this.#tracker.getByKey(topic, key))
+        ? this.#local.tracker.list(topic).concat(Array.from(held?.values() ?? [], ({ entry }) => entry))
+        : [...keys].flatMap((key) => held?.get(key)?.entry ?? this.#local.tracker.getByKey(topic, key))
     return entries.map((entry) => this.metas.rowOf(entry))
   }
 
   count(topic: string, grace = false): PresenceCount {
     const held = grace ? (this.onlineKeys.heldIn(topic)?.size ?? 0) : 0
     return {
-      keys: internalsOf(this.#tracker).countKeys(topic) + held,
-      metas: this.#tracker.count(topic) + held,
+      keys: this.#local.countKeys(topic) + held,
+      metas: this.#local.tracker.count(topic) + held,
     }
   }
 
   topics(): string[] {
-    return this.#tracker.topics().filter(isUserTopic)
+    return this.#local.tracker.topics().filter(isUserTopic)
   }
 
   topicsOf(key: string): string[] {
-    if (this.#isClosed) return this.topics().filter((topic) => internalsOf(this.#tracker).has(topic, key))
+    if (this.#isClosed) return this.topics().filter((topic) => this.#local.has(topic, key))
     if (this.#topicsByKey === undefined) {
       this.#topicsByKey = new MultiMap()
-      for (const topic of this.topics()) this.#index(this.#tracker.list(topic))
+      for (const topic of this.topics()) this.#index(this.#local.tracker.list(topic))
     }
     return this.#topicsByKey.get(key)
   }
@@ -83,7 +82,7 @@ export class RoomState {
   close(): void {
     this.#isClosed = true
     this.#topicsByKey = undefined
-    this.#tracker.off('diff', this.#apply)
+    this.#local.tracker.off('diff', this.#apply)
     this.subscriptions.close()
     this.graceSubscriptions.close()
     this.onlineKeys.close()
@@ -95,7 +94,7 @@ export class RoomState {
     if (this.#isClosed) return
     const [joins, leaves] = [diff.joins.filter(isOfUser), diff.leaves.filter(isOfUser)]
     const updates = diff.updates.filter(({ entry }) => isOfUser(entry))
-    const isOwn = diff.node === this.#tracker.id && diff.reason === undefined
+    const isOwn = diff.node === this.#local.tracker.id && diff.reason === undefined
     for (const { topic, key } of isOwn ? joins : []) {
       const leave = this.onlineKeys.heldIn(topic)?.get(key)
       if (leave !== undefined) this.#visits.returned(leave.at)
@@ -114,7 +113,7 @@ export class RoomState {
 
   /** Starts the grace of a key anew. Returns the entry if the key was offline. */
   #visit(entry: Entry<Json>): Entry<Json>[] {
-    if (internalsOf(this.#tracker).has(entry.topic, entry.key)) return []
+    if (this.#local.has(entry.topic, entry.key)) return []
     const came = this.onlineKeys.apply([entry], [])
     // Usually the leave waits for the end of the grace. But if a full node has dropped another entry of the key, no grace starts, and
     // the leave must be sent now.
@@ -126,7 +125,7 @@ export class RoomState {
   #index(entries: readonly Entry<Json>[]): void {
     if (this.#topicsByKey === undefined) return
     for (const { topic, key } of entries) {
-      if (internalsOf(this.#tracker).has(topic, key)) this.#topicsByKey.add(key, topic)
+      if (this.#local.has(topic, key)) this.#topicsByKey.add(key, topic)
       else this.#topicsByKey.delete(key, topic)
     }
   }

@@ -1,8 +1,7 @@
 import type { Timer } from '../base/time/clock.ts'
 import type { Entry } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
-import { internalsOf } from '../tracker/internals.ts'
-import type { Tracker } from '../tracker/tracker.ts'
+import type { PresenceNode } from './node.ts'
 import { CLAIM_TOPICS, NOTE_TOPICS } from '../tracker/trust/entry-kinds.ts'
 import type { Diff } from '../tracker/types.ts'
 import { idOf, Notes, readNote } from './notes.ts'
@@ -15,7 +14,7 @@ const TRANSIT_MS = 250
  * a note tells of that visit. And a return goes out before the grace ends elsewhere.
  */
 export class Visits {
-  readonly #tracker: Tracker
+  readonly #local: PresenceNode
   readonly #graceMs: number
   readonly #notes: Notes
   /** The keys of the notes that wait for the next beat, and the ref of the last one. */
@@ -23,22 +22,18 @@ export class Visits {
   #lastRef = 0
   #flush: { readonly at: number; readonly timer: Timer } | undefined
 
-  constructor(tracker: Tracker, graceMs: number) {
-    this.#tracker = tracker
+  constructor(local: PresenceNode, graceMs: number) {
+    this.#local = local
     this.#graceMs = graceMs
     // One period until it is sent, and one until a node that missed it has synced.
-    this.#notes = new Notes(
-      tracker,
-      NOTE_TOPICS.visits,
-      2 * internalsOf(tracker).options.broadcastPeriodMs + TRANSIT_MS,
-    )
+    this.#notes = new Notes(local, NOTE_TOPICS.visits, 2 * local.options.broadcastPeriodMs + TRANSIT_MS)
   }
 
   /** An entry of this node has left. */
   ended(entry: Entry<Json>): void {
-    const { progress } = internalsOf(this.#tracker)
+    const { progress } = this.#local
     if (!progress.isUnsent(entry.ref)) return
-    if (this.#graceMs === 0 && this.#tracker.count(CLAIM_TOPICS.status) === 0) return
+    if (this.#graceMs === 0 && this.#local.tracker.count(CLAIM_TOPICS.status) === 0) return
     if (!progress.isUnsent(this.#lastRef)) this.#unsent.clear()
     if (this.#unsent.has(idOf(entry))) return
     const ref = this.#notes.tellOf(entry)
@@ -49,7 +44,7 @@ export class Visits {
 
   /** A key that left at `leftAt` has an entry on this node again. */
   returned(leftAt: number): void {
-    const { clock, options } = internalsOf(this.#tracker)
+    const { clock, options } = this.#local
     const leftMs = leftAt + this.#graceMs - clock.now()
     if (this.#graceMs === 0 || leftMs > options.broadcastPeriodMs + TRANSIT_MS) return
     const delayMs = Math.max(0, leftMs - TRANSIT_MS) / 2
@@ -57,14 +52,15 @@ export class Visits {
     this.#flush?.timer.cancel()
     const flush = (): void => {
       this.#flush = undefined
-      this.#tracker.flush()
+      this.#local.tracker.flush()
     }
     this.#flush = { at: clock.now() + delayMs, timer: clock.setTimer(flush, delayMs) }
   }
 
   /** The entries of another node that came and went unseen. */
   of({ node, joins, leaves }: Diff): Entry<Json>[] {
-    const notes = node === this.#tracker.id ? [] : joins.filter(({ topic }) => topic === NOTE_TOPICS.visits)
+    const notes =
+      node === this.#local.tracker.id ? [] : joins.filter(({ topic }) => topic === NOTE_TOPICS.visits)
     // The visits of a node that comes up are as old as its other leaves.
     if (notes.length === 0 || joins.some(({ topic }) => topic === '$node')) return []
     // A sync brings entries before their beat.

@@ -1,3 +1,4 @@
+import { internalsOf } from '../tracker/internals.ts'
 import { createTracker } from '../tracker/tracker.ts'
 import { checkOption, isRecord } from './api/check.ts'
 import { splitRegistryOptions, type RegistryOptions } from './options.ts'
@@ -10,5 +11,6 @@ import { Registry } from './registry.ts'
 export async function createRegistry(options: RegistryOptions): Promise<Registry> {
   checkOption(isRecord(options), 'options', options, 'must be an object')
   const { behaviour, trackerOptions } = splitRegistryOptions(options)
-  return new Registry(await createTracker(trackerOptions), behaviour)
+  const tracker = await createTracker(trackerOptions)
+  return new Registry({ ...internalsOf(tracker), tracker }, behaviour)
 }

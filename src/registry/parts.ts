@@ -1,9 +1,8 @@
 import type { RollcallError } from '../base/errors.ts'
 import type { Clock } from '../base/time/clock.ts'
 import { inBackground } from '../base/time/system.ts'
-import { internalsOf } from '../tracker/internals.ts'
 import type { Readiness } from '../tracker/readiness.ts'
-import type { Tracker } from '../tracker/tracker.ts'
+import type { RegistryNode } from './api/node.ts'
 import { CallTracker } from './balance/call-tracker.ts'
 import { Dependents } from './lifecycle/dependents.ts'
 import { Lifecycle } from './lifecycle/lifecycle.ts'
@@ -29,6 +28,7 @@ import { Watches } from './watch/watches.ts'
 
 /** The parts that do the work of a registry. Only this class knows both the core and the operations above it. */
 export class RegistryParts {
+  readonly local: RegistryNode
   readonly clock: Clock
   readonly queries: QueryContext
   readonly index: ServiceIndex
@@ -46,33 +46,33 @@ export class RegistryParts {
   readonly doctor: Doctor
   readonly readiness: Readiness
   readonly log: RegistryLog
-  readonly #tracker: Tracker
   readonly #audit: AuditTrail
   #unfollow: () => void = () => undefined
 
-  constructor(tracker: Tracker, options: ResolvedRegistryBehaviour, outlet: Outlet) {
-    const { clock, queries, log } = options
+  constructor(local: RegistryNode, options: ResolvedRegistryBehaviour, outlet: Outlet) {
+    const { tracker, clock, readiness } = local
+    const { queries, log } = options
+    this.local = local
     this.clock = clock
     this.queries = queries
-    this.#tracker = tracker
+    this.readiness = readiness
     this.log = log
     // No two lives of a node share an incarnation, and no two nodes share an id.
     const epoch = `${tracker.id}/${this.incarnation}`
 
     const index = (this.index = new ServiceIndex(clock, (name) => this.announcer.returnsStale(name)))
-    const authorizer = new Authorizer(options.authorize, tracker)
+    const authorizer = new Authorizer(options.authorize, local)
     const overrides = new Overlay(index, clock, () => this.levers.apply())
-    const line = (this.line = new Line({ tracker, clock, authorizer, overrides, index }))
+    const line = (this.line = new Line({ ...local, authorizer, overrides, index }))
     const audit = (this.#audit = new AuditTrail({ tracker, clock, nodes: index.nodes, outlet }))
-    const core = { ...options, tracker, epoch, index, line, authorizer, overrides, audit, outlet }
+    const core = { ...options, ...local, epoch, index, line, authorizer, overrides, audit, outlet }
 
     this.calls = new CallTracker({
       // Calls may outlast the node, and their results must not keep the process alive.
       clock: inBackground(clock),
       rules: options.outliers,
       isGone: (service) => core.index.get(service) === undefined,
-      isInDoubt: (node) =>
-        tracker.suspicionOf(node) !== undefined || internalsOf(tracker).nodeInfo(node)?.status === 'down',
+      isInDoubt: (node) => tracker.suspicionOf(node) !== undefined || local.nodeInfo(node)?.status === 'down',
       changed: (service, instance, isOutlier) =>
         line.avoid({ kind: isOutlier ? 'outlier' : 'outlier_ended', service, instance }),
       touched: (service) => index.touch(service),
@@ -80,14 +80,13 @@ export class RegistryParts {
     })
     const blame = new Blame(this.calls, options.outliers, log, (node) => tracker.silenceOf(node))
     this.calls.listener = blame
-    const readiness = (this.readiness = internalsOf(tracker).readiness)
     this.lookups = new Lookups({ ...core, calls: this.calls, whyNotJoined: () => readiness.whyNotJoined() })
     this.watches = new Watches(core)
     this.announcer = new Announcer(core)
     this.dependents = new Dependents(tracker)
     const registrations = (this.registrations = new Registrations({
       ...options,
-      tracker,
+      ...local,
       isNodeReady: () => readiness.unreadyReason === undefined,
       incarnation: () => this.incarnation,
       probeFailed: (instance, run, isVerdict) => {
@@ -117,7 +116,7 @@ export class RegistryParts {
 
   /** The present incarnation of this node. */
   get incarnation(): number {
-    return internalsOf(this.#tracker).nodeInfo(this.#tracker.id)?.incarnation ?? 0
+    return this.local.nodeInfo(this.local.tracker.id)?.incarnation ?? 0
   }
 
   /** See `registry.revision`. */
@@ -126,9 +125,9 @@ export class RegistryParts {
   }
 
   start(): void {
-    this.log.follow(this.#tracker, this)
+    this.log.follow(this.local, this)
     this.journal.start()
-    this.#unfollow = followTracker(this.#tracker, this.line, (reason) => {
+    this.#unfollow = followTracker(this.local, this.line, (reason) => {
       if (reason.code === 'ROLLCALL_IDENTITY_CONFLICT') this.log.identityConflict(reason)
       this.lifecycle.trackerClosed(reason)
     })
@@ -143,7 +142,7 @@ export class RegistryParts {
     this.#audit.stop()
     this.lookups.rejectWaiters(reason)
     this.watches.close()
-    await this.#tracker.close()
+    await this.local.tracker.close()
     this.levers.stop()
     this.doctor.close()
     this.#unfollow()

@@ -4,7 +4,7 @@ import { LOGGERS } from '../tracker/log/logger.ts'
 import { keyOfVersion, shareClass } from '../base/copies.ts'
 import { RollcallError } from '../base/errors.ts'
 import { Emitter } from '../base/emitter.ts'
-import { internalsOf } from '../tracker/internals.ts'
+import type { Clock } from '../base/time/clock.ts'
 import type { UnreadyReason } from '../tracker/readiness.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import type { NodeInfo } from '../tracker/types.ts'
@@ -13,6 +13,7 @@ import { diagnose, type RegistryDiagnostics } from './diagnostics.ts'
 import type { Examination, ExamineOptions } from './operations/doctor/types.ts'
 import { REGISTRY_EVENTS, type RegistryEvents } from './api/events.ts'
 import { readHistory } from './operations/journal/history.ts'
+import type { NodeState, RegistryNode } from './api/node.ts'
 import type { Levers } from './api/levers.ts'
 import type {
   HistoryOptions,
@@ -56,11 +57,11 @@ export class Registry extends Emitter<RegistryEvents> {
   readonly #parts: RegistryParts
 
   /** @internal Use `createRegistry`. */
-  constructor(tracker: Tracker, options: ResolvedRegistryBehaviour) {
+  constructor(local: RegistryNode, options: ResolvedRegistryBehaviour) {
     super(REGISTRY_EVENTS)
-    this.tracker = tracker
-    LOGGERS.set(tracker, options.log.logger)
-    this.#parts = new RegistryParts(tracker, options, {
+    this.tracker = local.tracker
+    LOGGERS.set(this.tracker, options.log.logger)
+    this.#parts = new RegistryParts(local, options, {
       isHeard: (event) => this.listenerCount(event) > 0,
       dispatch: (event, ...payload) => void this.dispatch(event, ...payload),
     })
@@ -88,6 +89,16 @@ export class Registry extends Emitter<RegistryEvents> {
    */
   get stopping(): AbortSignal {
     return this.#parts.lifecycle.stopping
+  }
+
+  /** @internal */
+  get clock(): Clock {
+    return this.#parts.clock
+  }
+
+  /** @internal */
+  get local(): NodeState {
+    return this.#parts.local
   }
 
   /** @internal */
@@ -122,7 +133,7 @@ export class Registry extends Emitter<RegistryEvents> {
 
   /** True while everything known of other nodes may be old: this node is isolated, frozen, or behind. */
   get degraded(): boolean {
-    return this.frozen || this.#parts.index.nodes.isDegraded || internalsOf(this.tracker).thaw.isBehind
+    return this.frozen || this.#parts.index.nodes.isDegraded || this.local.thaw.isBehind
   }
 
   /** @internal Undefined: the node is ready. */

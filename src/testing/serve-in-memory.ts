@@ -5,7 +5,6 @@ import type { ServiceSpec } from '../registry/api/types.ts'
 import { defineService } from '../registry/definition/definition.ts'
 import type { RegistrationHandle } from '../registry/registration/handle.ts'
 import type { Registry } from '../registry/registry.ts'
-import { internalsOf } from '../tracker/internals.ts'
 import type { Host } from '../transports/memory/network.ts'
 import type { MemoryTransport } from '../transports/memory/transport.ts'
 import { SimulatedPool } from './calls/pool.ts'
@@ -28,7 +27,7 @@ export function serveInMemory<Metadata extends object>(
   checkRegistry(registry)
   const service = defineService(definition)
   if (typeof handler !== 'function') throw argumentError('The handler', handler, 'must be a function')
-  const { host } = internalsOf(registry.tracker).transport as Partial<MemoryTransport>
+  const { host } = registry.local.transport as Partial<MemoryTransport>
   if (host === undefined)
     throw new RollcallError(
       'ROLLCALL_INVALID_ARGUMENT',

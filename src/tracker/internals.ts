@@ -18,7 +18,10 @@ export interface TrackerInternals {
   readonly clock: Clock
   readonly ticks: SharedTicks
   readonly options: Pick<ResolvedTrackerOptions, 'broadcastPeriodMs' | 'downPeriodMs' | 'maxMetaBytes'>
-  readonly transport: Pick<Transport, 'cluster' | 'accessFingerprints' | 'simulatedServer'>
+  readonly transport: Pick<
+    Transport,
+    'cluster' | 'accessFingerprints' | 'isOnAllInterfaces' | 'simulatedServer'
+  >
   readonly progress: Progress
   /** Asks other nodes what they believe, and answers them. */
   readonly views: Views
@@ -35,17 +38,17 @@ export interface TrackerInternals {
   /** Whether the node listens on all interfaces, even if `addresses` has only loopback for now. */
   readonly isOnAllInterfaces: boolean
   /** A node as `nodes` returns it. Undefined for an unknown id. Cost: O(1). */
-  nodeInfo(node: NodeId): NodeInfo | undefined
+  readonly nodeInfo: (node: NodeId) => NodeInfo | undefined
   /** Whether `getByKey` has a result. Cost: O(1). */
-  has(topic: string, key: string): boolean
+  readonly has: (topic: string, key: string) => boolean
   /** Number of different keys in `list`. Cost: O(1). */
-  countKeys(topic: string): number
+  readonly countKeys: (topic: string) => number
   /** How much of each limit is in use, by its name. */
   readonly limitShares: Readonly<Record<string, number>>
   /** Closes `dependent` with the tracker, and makes `close` wait for it. Returns a function that ends this. */
   readonly attach: (dependent: { close(): Promise<void> }) => () => void
   /** Calls back now, or after the events that are being dispatched. The callback must not throw. */
-  afterEvents(callback: () => void): void
+  readonly afterEvents: (callback: () => void) => void
 }
 
 /** The same in all copies of this version, because a tracker of one copy may be passed to another. */

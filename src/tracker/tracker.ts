@@ -103,10 +103,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
       get limitShares() {
         return limits.shares
       },
-      attach: (dependent) => {
-        this.#dependents.add(dependent)
-        return () => void this.#dependents.delete(dependent)
-      },
+      attach: (dependent) => this.attach(dependent),
       afterEvents: (callback) => this.#events.push(guarded(callback)),
     }
   }
@@ -149,6 +146,16 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   /** Number of dropped messages of peers, by error code. */
   get rejected(): Readonly<Partial<Record<RollcallErrorCode, number>>> {
     return Object.fromEntries(this.#engine.rejected)
+  }
+
+  /** @internal For the metrics and the log: how much of each limit is in use, by its name. */
+  get limitShares(): Readonly<Record<string, number>> {
+    return this.#engine.limits.shares
+  }
+
+  /** @internal For the console, which must not block the process for so long. */
+  get downPeriodMs(): number {
+    return this.#options.downPeriodMs
   }
 
   /**
@@ -331,6 +338,12 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
       )
     }
     transport.reload(changes)
+  }
+
+  /** @internal Closes `dependent` with the tracker, and makes `close` wait for it. Returns a function that ends this. */
+  attach(dependent: { close(): Promise<void> }): () => void {
+    this.#dependents.add(dependent)
+    return () => void this.#dependents.delete(dependent)
   }
 
   /**

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { INTERNALS, internalsOf } from '../../src/tracker/internals.ts'
+import { internalsOf } from '../../src/tracker/internals.ts'
 import { Completeness } from '../../src/presence/status/completeness.ts'
 import { SimNode } from '../../src/testing/index.ts'
 import { SETTLED_MS, withSite, type Site } from './status-site.ts'
@@ -102,14 +102,14 @@ test.each([
   ['up', false],
   ['down', true],
 ])('with missing writes of a node that is %s, this node counts as complete: %s', (status, isComplete) => {
-  const tracker = {
-    isolated: false,
-    [INTERNALS]: {
-      progress: { isFull: () => false },
-      catchingUp: { isJoining: false },
-      thaw: { isBehind: false },
+  const local = {
+    progress: { isFull: () => false },
+    catchingUp: { isJoining: false },
+    thaw: { isBehind: false },
+    tracker: {
+      isolated: false,
+      diagnostics: () => ({ alone: false, nodes: [{ status, behind: true, suspicion: null }] }),
     },
-    diagnostics: () => ({ alone: false, nodes: [{ status, behind: true, suspicion: null }] }),
   }
-  expect(new Completeness(tracker as never, 0).isComplete).toBe(isComplete)
+  expect(new Completeness(local as never, 0).isComplete).toBe(isComplete)
 })

@@ -1,5 +1,4 @@
 import { expect, test, vi } from 'vitest'
-import { INTERNALS } from '../../src/tracker/internals.ts'
 import { DroppedKeys } from '../../src/presence/dropped-keys.ts'
 import { VirtualClock } from '../../src/testing/virtual-clock.ts'
 
@@ -9,10 +8,8 @@ const entryOf = (key: string, node = 'b') => ({ topic: 'room', key, node, meta: 
 function setUp() {
   const clock = new VirtualClock()
   const [lacking, known] = [new Set(['b']), []]
-  const tracker = {
-    [INTERNALS]: { clock, progress: { lacksEntriesOf: (node: string) => lacking.has(node) } },
-  }
-  const dropped = new DroppedKeys(tracker as never, 1_000, ({ key }) => known.push(key))
+  const local = { clock, progress: { lacksEntriesOf: (node: string) => lacking.has(node) } }
+  const dropped = new DroppedKeys(local as never, 1_000, ({ key }) => known.push(key))
   return { clock, dropped, lacking, known }
 }
 

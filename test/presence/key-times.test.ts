@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { KeyTimes } from '../../src/presence/status/key-times.ts'
 import { RecentChanges } from '../../src/presence/status/recent-changes.ts'
-import { INTERNALS } from '../../src/tracker/internals.ts'
 
 const ADA = { topic: 'room', key: 'ada', node: 'b' }
 
@@ -9,12 +8,10 @@ const ADA = { topic: 'room', key: 'ada', node: 'b' }
 function setUp() {
   const world = { now: 10_000, thaw: { isBehind: false } }
   const times = new KeyTimes({
-    silenceOf: () => 5_000,
-    [INTERNALS]: {
-      clock: { wallNow: () => world.now },
-      thaw: world.thaw,
-      options: { broadcastPeriodMs: 1_500 },
-    },
+    tracker: { silenceOf: () => 5_000 },
+    clock: { wallNow: () => world.now },
+    thaw: world.thaw,
+    options: { broadcastPeriodMs: 1_500 },
   } as never)
   times.came(ADA)
   world.now = 100_000

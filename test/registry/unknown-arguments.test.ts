@@ -154,6 +154,7 @@ const HANDLE = {
 } satisfies Record<string, Calls>
 
 const TRACKER = {
+  attach: NONE,
   track: [({ tracker }) => tracker.track({} as never, 'topic', 'other', 1)],
   update: [({ tracker }) => tracker.update({} as never, 'topic', 'key', 1)],
   untrack: [({ tracker }) => tracker.untrack({} as never)],

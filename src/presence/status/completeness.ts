@@ -1,24 +1,25 @@
-import { internalsOf } from '../../tracker/internals.ts'
-import type { Tracker } from '../../tracker/tracker.ts'
+import type { PresenceNode } from '../node.ts'
 
-type NodeDiagnostics = ReturnType<Tracker['diagnostics']>['nodes'][number]
+type Local = Pick<PresenceNode, 'tracker' | 'progress' | 'catchingUp' | 'thaw'>
+
+type NodeDiagnostics = ReturnType<Local['tracker']['diagnostics']>['nodes'][number]
 
 /** Knows whether this node has all users of the cluster, so that a key which it lacks is really offline. */
 export class Completeness {
-  readonly #tracker: Tracker
+  readonly #local: Local
   readonly #settleMs: number
   #wholeMs = 0
 
   /** @param settleMs - time for the other nodes to connect and for their users to return, after a start or a gap */
-  constructor(tracker: Tracker, settleMs: number) {
-    this.#tracker = tracker
+  constructor(local: Local, settleMs: number) {
+    this.#local = local
     this.#settleMs = settleMs
   }
 
   /** Cost: proportional to the number of nodes. */
   get isComplete(): boolean {
-    const tracker = this.#tracker
-    if (this.#wholeMs < this.#settleMs || this.#hasGap || internalsOf(tracker).thaw.isBehind) return false
+    const { tracker, thaw } = this.#local
+    if (this.#wholeMs < this.#settleMs || this.#hasGap || thaw.isBehind) return false
     const { alone, nodes } = tracker.diagnostics()
     return !alone && !nodes.some(mayHaveNews)
   }
@@ -28,9 +29,8 @@ export class Completeness {
   }
 
   get #hasGap(): boolean {
-    const { isolated } = this.#tracker
-    const { progress, catchingUp } = internalsOf(this.#tracker)
-    return isolated || progress.isFull() || catchingUp.isJoining
+    const { tracker, progress, catchingUp } = this.#local
+    return tracker.isolated || progress.isFull() || catchingUp.isJoining
   }
 }
 

@@ -1,11 +1,12 @@
 import { ChurnMap } from '../../base/churn-map.ts'
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
-import { internalsOf } from '../../tracker/internals.ts'
-import type { Tracker } from '../../tracker/tracker.ts'
+import type { PresenceNode } from '../node.ts'
 import { NOTE_TOPICS } from '../../tracker/trust/entry-kinds.ts'
 import type { Diff } from '../../tracker/types.ts'
 import { idOf, readNote } from '../notes.ts'
+
+type Local = Pick<PresenceNode, 'tracker' | 'clock' | 'options' | 'thaw'>
 
 interface Times {
   readonly cameAt: number
@@ -20,18 +21,18 @@ interface Times {
  * past, and of two reports of one leave, the later time is the better one.
  */
 export class KeyTimes {
-  readonly #tracker: Tracker
+  readonly #local: Local
   readonly #times = new ChurnMap<string, Times>()
   /** The last tick at which this node was not behind after a pause. */
   #awakeAt: number
 
-  constructor(tracker: Tracker) {
-    this.#tracker = tracker
+  constructor(local: Local) {
+    this.#local = local
     this.#awakeAt = this.now
   }
 
   get now(): number {
-    return Math.floor(internalsOf(this.#tracker).clock.wallNow())
+    return Math.floor(this.#local.clock.wallNow())
   }
 
   tick(): void {
@@ -61,9 +62,7 @@ export class KeyTimes {
   remindedAt(told: Json | undefined, known: number | undefined): number {
     if (typeof told !== 'number') return known ?? this.now
     const at = Math.min(Math.max(0, told), this.now)
-    return known !== undefined && at <= known + internalsOf(this.#tracker).options.broadcastPeriodMs
-      ? known
-      : at
+    return known !== undefined && at <= known + this.#local.options.broadcastPeriodMs ? known : at
   }
 
   forget(entry: Entry<Json>): void {
@@ -72,7 +71,7 @@ export class KeyTimes {
 
   apply({ node, joins, leaves, reason }: Diff): void {
     // The users of a silent node leave after `downPeriodMs`, but nobody has seen them in that time.
-    const silenceMs = reason === 'silent' ? Math.ceil(this.#tracker.silenceOf(node)) : 0
+    const silenceMs = reason === 'silent' ? Math.ceil(this.#local.tracker.silenceOf(node)) : 0
     const seenAt = Math.min(this.#upToDateAt, this.now - silenceMs)
     const visits = joins.flatMap((entry) => (entry.topic === NOTE_TOPICS.visits && readNote(entry)) || [])
     for (const entry of leaves.concat(visits)) {
@@ -82,6 +81,6 @@ export class KeyTimes {
   }
 
   get #upToDateAt(): number {
-    return internalsOf(this.#tracker).thaw.isBehind ? this.#awakeAt : this.now
+    return this.#local.thaw.isBehind ? this.#awakeAt : this.now
   }
 }

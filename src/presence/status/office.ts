@@ -3,9 +3,10 @@ import { isRecord } from '../../base/validation.ts'
 import type { Entry, NodeId } from '../../core/frame.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
 import { Monitor } from '../../tracker/monitors/monitor.ts'
-import { internalsOf } from '../../tracker/internals.ts'
-import type { Tracker } from '../../tracker/tracker.ts'
+import type { PresenceNode } from '../node.ts'
 import { CLAIM_TOPICS } from '../../tracker/trust/entry-kinds.ts'
+
+type Local = Pick<PresenceNode, 'tracker' | 'clock' | 'progress'>
 
 const TOPIC = CLAIM_TOPICS.status
 const KEY = 'listener'
@@ -34,15 +35,15 @@ export interface Roles {
 
 /** Chooses who reports `status`. Each listener has a claim. The oldest one reports, and the next one is its deputy. */
 export class Office {
-  readonly #tracker: Tracker
+  readonly #local: Local
   readonly #monitor = new Monitor()
   readonly #rank: number
   #own: { readonly ref: number; readonly meta: JsonObject } | undefined
 
-  constructor(tracker: Tracker) {
-    this.#tracker = tracker
+  constructor(local: Local) {
+    this.#local = local
     // The clock of this node may be behind.
-    this.#rank = Math.max(internalsOf(tracker).clock.wallNow(), ...this.#claims.map(({ rank }) => rank + 1))
+    this.#rank = Math.max(local.clock.wallNow(), ...this.#claims.map(({ rank }) => rank + 1))
   }
 
   /** Whether a presence besides this one listens. */
@@ -52,8 +53,8 @@ export class Office {
 
   /** Brings the claim of this node up to date, and returns the roles. */
   review(): Roles {
-    const { id } = this.#tracker
-    const { progress } = internalsOf(this.#tracker)
+    const { id } = this.#local.tracker
+    const { progress } = this.#local
     const own = { rank: this.#rank, isFull: progress.isFull() }
     this.#write({ ...this.#own?.meta, ...own })
     const claims = this.#claims.sort(byPrecedence)
@@ -78,20 +79,20 @@ export class Office {
   }
 
   get #claims(): Claim[] {
-    return this.#tracker.list(TOPIC).map(readClaim)
+    return this.#local.tracker.list(TOPIC).map(readClaim)
   }
 
   #isOwn(claim: Claim | undefined): boolean {
-    return claim?.node === this.#tracker.id && claim.ref === this.#own?.ref
+    return claim?.node === this.#local.tracker.id && claim.ref === this.#own?.ref
   }
 
   #headOf(node: NodeId): { readonly of: string; readonly version: number } {
-    const { incarnation, version } = internalsOf(this.#tracker).progress.headOf(node)
+    const { incarnation, version } = this.#local.progress.headOf(node)
     return { of: `${node} ${incarnation}`, version }
   }
 
   #write(meta: JsonObject): void {
-    const tracker = this.#tracker
+    const { tracker } = this.#local
     if (isDeepStrictEqual(meta, this.#own?.meta)) return
     try {
       const ref =

@@ -1,8 +1,7 @@
 import type { Timer } from '../../base/time/clock.ts'
 import type { Entry, NodeId } from '../../core/frame.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
-import { internalsOf } from '../../tracker/internals.ts'
-import type { Tracker } from '../../tracker/tracker.ts'
+import type { PresenceNode } from '../node.ts'
 import { CLAIM_TOPICS, NOTE_TOPICS } from '../../tracker/trust/entry-kinds.ts'
 import type { CloseHook, Diff, NodeInfo } from '../../tracker/types.ts'
 import { isUserTopic } from '../arguments.ts'
@@ -27,7 +26,7 @@ export interface Status extends Readonly<KeyState> {
 
 /** Keeps the promise of the event `status` while a presence listens to it. PROTOCOL.md has the rules S1 to S7. */
 export class StatusReporter {
-  readonly #tracker: Tracker
+  readonly #local: PresenceNode
   readonly #keys: OnlineKeys
   readonly #report: (statuses: readonly Status[]) => void
   readonly #office: Office
@@ -53,24 +52,24 @@ export class StatusReporter {
   #isClosed = false
 
   constructor(
-    tracker: Tracker,
+    local: PresenceNode,
     keys: OnlineKeys,
     graceMs: number,
     report: (statuses: readonly Status[]) => void,
   ) {
-    this.#tracker = tracker
+    this.#local = local
     this.#keys = keys
     this.#report = report
-    this.#settleMs = internalsOf(tracker).options.downPeriodMs + graceMs
-    this.#times = new KeyTimes(tracker)
-    this.#completeness = new Completeness(tracker, this.#settleMs)
-    this.#office = new Office(tracker)
-    this.#reminders = new Notes(tracker, NOTE_TOPICS.reminders, this.#settleMs)
-    this.#tick = internalsOf(tracker).clock.setTimer(this.#onTick, TICK_MS)
+    this.#settleMs = local.options.downPeriodMs + graceMs
+    this.#times = new KeyTimes(local)
+    this.#completeness = new Completeness(local, this.#settleMs)
+    this.#office = new Office(local)
+    this.#reminders = new Notes(local, NOTE_TOPICS.reminders, this.#settleMs)
+    this.#tick = local.clock.setTimer(this.#onTick, TICK_MS)
     for (const entry of keys.all()) this.changed(entry, true)
-    tracker.on('diff', this.#onDiff).on('node_recovered', this.#onRecovered)
-    for (const event of OUTCOMES) tracker.on(event, this.#onOutcome)
-    internalsOf(tracker).closeHooks.add(this.#onNodeClosing)
+    local.tracker.on('diff', this.#onDiff).on('node_recovered', this.#onRecovered)
+    for (const event of OUTCOMES) local.tracker.on(event, this.#onOutcome)
+    local.closeHooks.add(this.#onNodeClosing)
     this.#schedule()
   }
 
@@ -91,7 +90,7 @@ export class StatusReporter {
 
   /** Gives up the claim. The others may do that at the same moment, so this one may still turn out to be the last (S6). */
   leave(): void {
-    if (this.#tracker.closed) this.#end(this.#office.hasOthers())
+    if (this.#local.tracker.closed) this.#end(this.#office.hasOthers())
     else {
       this.#handOver()
       if (!this.#office.hasOthers()) this.#end(false)
@@ -118,18 +117,18 @@ export class StatusReporter {
   #note(state: KeyState): Change {
     const change = this.#recent.note(state, this.#runTime)
     change.isMine ||=
-      state.entry.node === this.#tracker.id || this.#runTime < this.#inOfficeAt + this.#settleMs
+      state.entry.node === this.#local.tracker.id || this.#runTime < this.#inOfficeAt + this.#settleMs
     return change
   }
 
   #schedule(): void {
-    if (!this.#isClosed) this.#turn ??= internalsOf(this.#tracker).clock.setTimer(this.#onTurn, 0)
+    if (!this.#isClosed) this.#turn ??= this.#local.clock.setTimer(this.#onTurn, 0)
   }
 
   readonly #onDiff = (diff: Diff): void => {
     const { node, joins, leaves, reason } = diff
     this.#times.apply(diff)
-    const isOwn = node === this.#tracker.id
+    const isOwn = node === this.#local.tracker.id
     for (const entry of joins) {
       // A reporter that got the writes of two nodes in another order has seen this key offline.
       if (isUserTopic(entry.topic)) this.#note(this.#joinOf(entry))
@@ -177,7 +176,7 @@ export class StatusReporter {
 
   readonly #onTurn = (): void => {
     this.#turn = undefined
-    if (this.#tracker.closed || this.#state === 'leaving') return
+    if (this.#local.tracker.closed || this.#state === 'leaving') return
     this.#review()
     if (this.#state !== 'reporting') return
     const statuses: Status[] = []
@@ -188,7 +187,7 @@ export class StatusReporter {
       }
       // S2. If this node were killed now, nobody would report that the user has left.
       const join = change.online ? change.entry : change.visit?.entry
-      if (join?.node === this.#tracker.id && join.ref > this.#roles.witnessed) continue
+      if (join?.node === this.#local.tracker.id && join.ref > this.#roles.witnessed) continue
       statuses.push(...this.#statusesOf(change))
     }
     this.#report(statuses)
@@ -229,24 +228,24 @@ export class StatusReporter {
   }
 
   #knowsAllClaims(): boolean {
-    const tracker = this.#tracker
-    if (internalsOf(tracker).catchingUp.expectsFirstSync) return false
+    const { tracker } = this.#local
+    if (this.#local.catchingUp.expectsFirstSync) return false
     return this.#state === 'following' || this.#runTime >= SPREAD_MS || tracker.nodes().length === 1
   }
 
   /** A new node does not know the keys that are in their grace. */
   #remindOfHeld(): void {
     for (const entry of this.#keys.held()) this.#reminders.tellOf(entry, { since: this.#times.leftAt(entry) })
-    this.#tracker.flush()
+    this.#local.tracker.flush()
   }
 
   readonly #onTick = (): void => {
-    const tracker = this.#tracker
+    const { tracker } = this.#local
     if (tracker.closed) return
     this.#runTime += TICK_MS
     this.#times.tick()
     this.#completeness.tick(TICK_MS)
-    this.#tick = internalsOf(tracker).clock.setTimer(this.#onTick, TICK_MS)
+    this.#tick = this.#local.clock.setTimer(this.#onTick, TICK_MS)
     this.#schedule()
     if (this.#leaving !== undefined && this.#runTime > this.#leaving.at + SPREAD_MS)
       this.#end(this.#office.hasOthers())
@@ -280,23 +279,23 @@ export class StatusReporter {
   #handOver(): void {
     if (this.#state === 'leaving') return
     const leaves = [...this.#keys.all(), ...this.#keys.dropped()].map((entry) => {
-      const isConnected = internalsOf(this.#tracker).has(entry.topic, entry.key)
+      const isConnected = this.#local.has(entry.topic, entry.key)
       return { entry, online: false, since: isConnected ? this.#times.now : this.#times.leftAt(entry) }
     })
     this.#leaving = { leaves, at: this.#runTime, wasReporting: this.#state === 'reporting' }
-    this.#tracker.off('diff', this.#onDiff).off('node_recovered', this.#onRecovered)
-    for (const event of OUTCOMES) this.#tracker.off(event, this.#onOutcome)
+    this.#local.tracker.off('diff', this.#onDiff).off('node_recovered', this.#onRecovered)
+    for (const event of OUTCOMES) this.#local.tracker.off(event, this.#onOutcome)
     this.#office.leave()
     if (this.#office.hasOthers()) this.#remindOfAll()
     if (this.#lost.size > 0) this.#reminders.write({})
     this.#state = 'leaving'
-    this.#tracker.flush()
+    this.#local.tracker.flush()
   }
 
   readonly #onNodeClosing: CloseHook = () => {
     this.#handOver()
-    const { id } = this.#tracker
-    const { progress, catchingUp } = internalsOf(this.#tracker)
+    const { id } = this.#local.tracker
+    const { progress, catchingUp } = this.#local
     const head = progress.headOf(id)
     const isReached = (node: NodeId): boolean => catchingUp.hasReached(node, head)
     return { exchanges: this.#office.hasOthers(), finish: () => this.#end(this.#office.hasOthers(isReached)) }
@@ -305,7 +304,7 @@ export class StatusReporter {
   /** The last listener reports everybody as offline, because nobody would report that they leave. */
   #end(hasSuccessor: boolean): void {
     if (this.#isClosed) return
-    internalsOf(this.#tracker).closeHooks.delete(this.#onNodeClosing)
+    this.#local.closeHooks.delete(this.#onNodeClosing)
     this.#isClosed = true
     this.#tick.cancel()
     this.#turn?.cancel()

@@ -1,7 +1,6 @@
-import { OTHER_COPY } from '../../base/copies.ts'
+import { keyOfVersion, OTHER_COPY } from '../../base/copies.ts'
 import { isAbortSignal } from '../../base/realms.ts'
 import { argumentError, hasMethods } from '../../base/validation.ts'
-import { INTERNALS } from '../../tracker/internals.ts'
 
 export { argumentError, checkKeys, checkOption, checkOptions, isRecord } from '../../base/validation.ts'
 
@@ -36,5 +35,7 @@ export function checkRegistryOrTracker(node: unknown): void {
   if (!hasMethods(node, ['nodes', 'diagnostics']))
     throw argumentError('The registry', node, 'must come from createRegistry or createTracker')
   const { tracker = node } = node as { readonly tracker?: unknown }
-  if (!(INTERNALS in Object(tracker))) throw argumentError('The registry', node, `it ${OTHER_COPY}`)
+  // `shareClass` gives this key to the trackers of all copies of this version.
+  if (!(keyOfVersion('Tracker') in Object(tracker)))
+    throw argumentError('The registry', node, `it ${OTHER_COPY}`)
 }

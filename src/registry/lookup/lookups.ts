@@ -1,7 +1,7 @@
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import type { RollcallError } from '../../base/errors.ts'
-import type { Clock, Random } from '../../base/time/clock.ts'
+import type { Random } from '../../base/time/clock.ts'
 import { checkOptions } from '../api/check.ts'
 import type { Instance, ServiceRef } from '../api/types.ts'
 import type {
@@ -23,8 +23,7 @@ import type { CallSelector } from './selector.ts'
 import { SelectorPool } from './selector-pool.ts'
 import { serviceList } from './service-list.ts'
 import { Waiters } from './waiters.ts'
-import { internalsOf } from '../../tracker/internals.ts'
-import type { Tracker } from '../../tracker/tracker.ts'
+import type { RegistryNode } from '../api/node.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'
 import { readEntry, SERVICE_TOPIC, type ServiceEntry } from '../definition/instance.ts'
 import type { Authorizer } from '../stages/authorizer.ts'
@@ -33,15 +32,13 @@ import type { ServiceIndex } from '../state/service-index.ts'
 import type { Observer, Step } from '../state/steps.ts'
 import { explainInvalid, explainRefused, explainService, withFreeze } from './explain.ts'
 
-export interface LookupsParts {
-  readonly tracker: Tracker
+export interface LookupsParts extends Pick<RegistryNode, 'tracker' | 'clock' | 'thaw'> {
   readonly index: ServiceIndex
   /** See `Snapshot.epoch`. */
   readonly epoch: string
   readonly calls: CallTracker
   readonly authorizer: Pick<Authorizer, 'isRefused' | 'isUsed'>
   readonly overrides: Pick<Overrides, 'freeze'>
-  readonly clock: Clock
   readonly random: Random
   readonly queries: QueryContext
   /** Undefined if this node has joined its cluster. */
@@ -62,16 +59,9 @@ export class Lookups implements Observer {
   readonly #followers = new Set<() => void>()
 
   constructor(parts: LookupsParts) {
-    const { tracker, index, clock, random, queries, calls } = parts
+    const { thaw, index, clock, random, queries, calls } = parts
     this.#parts = parts
-    this.#pool = new SelectorPool(
-      index,
-      queries,
-      random,
-      calls,
-      this.counts,
-      () => internalsOf(tracker).thaw.isBehind,
-    )
+    this.#pool = new SelectorPool(index, queries, random, calls, this.counts, () => thaw.isBehind)
     this.#waiters = new Waiters(clock)
     this.#missReasons = new MissReasons(parts)
   }

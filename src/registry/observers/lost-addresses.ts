@@ -3,7 +3,7 @@ import { interfaceAddresses, kindOf } from '../../base/this-host.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import type { Warning } from '../../tracker/log/repeated-warnings.ts'
 import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
-import { internalsOf } from '../../tracker/internals.ts'
+import type { RegistryNode } from '../api/node.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { Diff, NodeInfo } from '../../tracker/types.ts'
 import { readEntry, SERVICE_TOPIC } from '../definition/instance.ts'
@@ -29,7 +29,7 @@ const lostAfter = (earlier: readonly string[], now: readonly string[]): string[]
  * load balancer or to NAT. For other nodes, the evidence is what they advertise.
  */
 export class LostAddresses {
-  readonly #tracker: Tracker
+  readonly #local: Pick<RegistryNode, 'tracker' | 'nodeInfo'>
   readonly #others = new Map<
     NodeId,
     Pick<NodeInfo, 'incarnation' | 'addresses'> & { readonly lost: readonly string[] }
@@ -37,18 +37,18 @@ export class LostAddresses {
   #interfaces: readonly string[] = interfaceAddresses()
   #lostHere: readonly string[] = []
 
-  constructor(tracker: Tracker) {
-    this.#tracker = tracker
+  constructor(local: Pick<RegistryNode, 'tracker' | 'nodeInfo'>) {
+    this.#local = local
   }
 
   /** Follows what the nodes advertise. Returns the end. */
   followNodes(): () => void {
-    const tracker = this.#tracker
+    const { tracker, nodeInfo } = this.#local
     const onUp = ({ node }: { node: NodeInfo }): void => this.#note(node)
     const onPurged = ({ node }: { node: NodeInfo }): void => void this.#others.delete(node.id)
     const onDiff = ({ node, updates }: Diff): void => {
       if (!tracker.closed && updates.some(({ entry }) => entry.topic === NODE_TOPIC))
-        this.#note(internalsOf(tracker).nodeInfo(node))
+        this.#note(nodeInfo(node))
     }
     for (const node of tracker.nodes()) this.#note(node)
     tracker.on('node_up', onUp).on('node_purged', onPurged).on('diff', onDiff)
@@ -68,7 +68,7 @@ export class LostAddresses {
   byNode(): ReadonlyMap<NodeId, readonly string[]> {
     const others = [...this.#others].map(([id, { lost }]) => [id, lost] as const)
     return new Map(
-      [...others, [this.#tracker.id, this.here()] as const].filter(([, lost]) => lost.length > 0),
+      [...others, [this.#local.tracker.id, this.here()] as const].filter(([, lost]) => lost.length > 0),
     )
   }
 
@@ -91,8 +91,12 @@ export class LostAddresses {
 }
 
 /** Warns while this node or one of its instances has an address that this machine has lost. Returns the end. */
-export function warnOfLostAddresses(tracker: Tracker, warn: (warning: Warning) => void): () => void {
-  const addresses = new LostAddresses(tracker)
+export function warnOfLostAddresses(
+  local: Pick<RegistryNode, 'tracker' | 'nodeInfo' | 'clock' | 'ticks'>,
+  warn: (warning: Warning) => void,
+): () => void {
+  const { tracker, clock, ticks } = local
+  const addresses = new LostAddresses(local)
   /** The number of checks in a row that found each fault. */
   let faults = new Map<string, number>()
   const check = (): void => {
@@ -107,8 +111,7 @@ export function warnOfLostAddresses(tracker: Tracker, warn: (warning: Warning) =
         warn({ kind: 'lost_address', where: text, text: () => text, goesOn: () => faults.has(text) })
   }
   const wait = (): Timer =>
-    internalsOf(tracker).ticks.within(CHECK_MS.least, CHECK_MS.most, check) ??
-    internalsOf(tracker).clock.setTimer(check, CHECK_MS.most)
+    ticks.within(CHECK_MS.least, CHECK_MS.most, check) ?? clock.setTimer(check, CHECK_MS.most)
   let timer = wait()
   return () => timer.cancel()
 }

@@ -6,7 +6,7 @@ import { warnOfProblems, withAdvice } from '../../tracker/log/node-warnings.ts'
 import { RepeatedWarnings, type Warning } from '../../tracker/log/repeated-warnings.ts'
 import { describeStart } from '../../tracker/log/start-line.ts'
 import type { Clock } from '../../base/time/clock.ts'
-import type { Tracker } from '../../tracker/tracker.ts'
+import type { RegistryNode } from '../api/node.ts'
 import { describeFailure } from '../../health/describe-failure.ts'
 import type { ProbeRun } from '../../health/types.ts'
 import type { FailingVersion } from './blame/version-comparison.ts'
@@ -49,16 +49,16 @@ export class RegistryLog {
   }
 
   /** Logs the problems of a tracker from now on, until `stop`. `position` is read again for each line. */
-  follow(tracker: Tracker, position: LogPosition): void {
+  follow(local: RegistryNode, position: LogPosition): void {
     this.#position = position
     if (!isLogged(this.logger, 'warn')) return
-    const start = describeStart(tracker)
+    const start = describeStart(local)
     if (start !== undefined) this.#write('info', start)
     const warn = (warning: Warning): void => this.#warn(warning)
     const ends = [
-      warnOfProblems(tracker, warn),
-      warnOfLocalAddresses(tracker, warn),
-      warnOfLostAddresses(tracker, warn),
+      warnOfProblems(local, warn),
+      warnOfLocalAddresses(local, warn),
+      warnOfLostAddresses(local, warn),
     ]
     this.#unfollow = () => {
       for (const end of ends) end()

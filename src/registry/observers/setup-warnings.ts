@@ -1,8 +1,7 @@
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
-import { internalsOf } from '../../tracker/internals.ts'
-import type { Tracker } from '../../tracker/tracker.ts'
+import type { RegistryNode } from '../api/node.ts'
 import type { Diff, NodeInfo, TrackerEvents } from '../../tracker/types.ts'
 import { readEntry, SERVICE_TOPIC } from '../definition/instance.ts'
 import { isLocalAddress, LOCAL_ADDRESS_ADVICE, onOtherHosts } from '../definition/local-addresses.ts'
@@ -10,7 +9,10 @@ import { nameOf } from './words.ts'
 import type { Warning } from '../../tracker/log/repeated-warnings.ts'
 
 /** Warns of own instances with a loopback or wildcard address, as soon as a node on another host is up. Returns the end. */
-export function warnOfLocalAddresses(tracker: Tracker, warn: (warning: Warning) => void): () => void {
+export function warnOfLocalAddresses(
+  { tracker, nodeInfo }: Pick<RegistryNode, 'tracker' | 'nodeInfo'>,
+  warn: (warning: Warning) => void,
+): () => void {
   /** By ref. */
   const instances = new Map<
     number,
@@ -55,7 +57,7 @@ export function warnOfLocalAddresses(tracker: Tracker, warn: (warning: Warning) 
       if (added.length > 0) report(added, tracker.nodes())
     } else if (instances.size > 0 && updates.some(({ entry }) => entry.topic === NODE_TOPIC)) {
       // It may have other addresses.
-      reportAll(internalsOf(tracker).nodeInfo(node))
+      reportAll(nodeInfo(node))
     }
   }
   const onUp = ({ node }: TrackerEvents['node_up'][0]): void => reportAll(node)

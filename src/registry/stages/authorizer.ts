@@ -6,8 +6,7 @@ import { toInstance, type ServiceEntry } from '../definition/instance.ts'
 import { FIELD_FAULTS } from '../definition/validation.ts'
 import type { Authorize } from '../api/types.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
-import { internalsOf } from '../../tracker/internals.ts'
-import type { Tracker } from '../../tracker/tracker.ts'
+import type { RegistryNode } from '../api/node.ts'
 
 /** The answer about one entry. */
 interface Verdict {
@@ -24,7 +23,7 @@ interface Verdict {
  */
 export class Authorizer {
   #authorize: Authorize | undefined
-  readonly #tracker: Tracker
+  readonly #local: Pick<RegistryNode, 'tracker' | 'nodeInfo'>
   /** The entries of nodes that are up, refused or not. By node and ref. */
   readonly #present = new Map<NodeId, Map<number, Verdict>>()
   /** By the entry as written, and as shown. A node that was down comes back with the same entries. */
@@ -34,9 +33,9 @@ export class Authorizer {
   /** Rises with each `reauthorize`: older verdicts no longer count. */
   #round = 0
 
-  constructor(authorize: Authorize | undefined, tracker: Tracker) {
+  constructor(authorize: Authorize | undefined, local: Pick<RegistryNode, 'tracker' | 'nodeInfo'>) {
     this.#authorize = authorize
-    this.#tracker = tracker
+    this.#local = local
   }
 
   get isUsed(): boolean {
@@ -53,14 +52,14 @@ export class Authorizer {
     this.#authorize = authorize
     if (wasUsed) return
     for (const entry of shown) {
-      if (entry.node !== this.#tracker.id) this.#remember({ entry, shown: entry, round: this.#round })
+      if (entry.node !== this.#local.tracker.id) this.#remember({ entry, shown: entry, round: this.#round })
     }
   }
 
   /** Converts the changes that a node made to those that readers see. */
   review(node: NodeId, changes: readonly ServiceChange[]): readonly ServiceChange[] {
-    if (node === this.#tracker.id || !this.isUsed) return changes
-    const info = internalsOf(this.#tracker).nodeInfo(node)
+    if (node === this.#local.tracker.id || !this.isUsed) return changes
+    const info = this.#local.nodeInfo(node)
     return changes.flatMap((change) => this.#review(info, change))
   }
 
@@ -68,7 +67,7 @@ export class Authorizer {
   reauthorize(): readonly ServiceChange[] {
     this.#round++
     return [...this.#present].flatMap(([node, verdicts]) => {
-      const info = internalsOf(this.#tracker).nodeInfo(node)
+      const info = this.#local.nodeInfo(node)
       return [...verdicts.values()].flatMap(({ entry, shown }) => this.#turn(info, shown, entry))
     })
   }
@@ -76,7 +75,7 @@ export class Authorizer {
   /** Asks again about an entry that readers saw before its node fell silent. Undefined: it is refused now. */
   reviewSilent(shown: ServiceEntry): ServiceEntry | undefined {
     const { entry } = this.#verdicts.get(shown) ?? { entry: shown }
-    return this.#ask(internalsOf(this.#tracker).nodeInfo(entry.node), entry).shown
+    return this.#ask(this.#local.nodeInfo(entry.node), entry).shown
   }
 
   /** Whether this entry of a node that is up is hidden. */

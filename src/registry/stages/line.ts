@@ -1,7 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { Clock } from '../../base/time/clock.ts'
-import { internalsOf } from '../../tracker/internals.ts'
-import type { Tracker } from '../../tracker/tracker.ts'
+import type { RegistryNode } from '../api/node.ts'
 import type { Diff } from '../../tracker/types.ts'
 import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
 import type { LeverMark } from '../api/levers.ts'
@@ -29,9 +27,7 @@ export interface Overrides {
   readonly freeze: LeverMark | undefined
 }
 
-export interface LineParts {
-  readonly tracker: Tracker
-  readonly clock: Clock
+export interface LineParts extends Pick<RegistryNode, 'tracker' | 'clock' | 'nodeInfo' | 'afterEvents'> {
   readonly authorizer: Authorizer
   readonly overrides: Overrides
   readonly index: ServiceIndex
@@ -81,8 +77,8 @@ export class Line {
 
   /** Runs a cause now, or after those that are running and waiting. Never after `close`. It must not throw. */
   enqueue(cause: () => void): void {
-    const { tracker } = this.#parts
-    internalsOf(tracker).afterEvents(() => {
+    const { tracker, afterEvents } = this.#parts
+    afterEvents(() => {
       if (!tracker.closed) cause()
     })
   }
@@ -96,9 +92,9 @@ export class Line {
   /** For an event about a node. `isLost`: it is known to be dead, or it was purged. */
   reviewNode(node: NodeId, isLost: boolean): void {
     if (this.#isHeld) return
-    const { tracker, index } = this.#parts
+    const { nodeInfo, index } = this.#parts
     const placed = this.#place(node)
-    index.name(node, internalsOf(tracker).nodeInfo(node)?.name)
+    index.name(node, nodeInfo(node)?.name)
     this.#tell([...placed, ...this.#suspect(node), ...(isLost ? index.forgetSilent(node) : [])])
   }
 
@@ -222,9 +218,9 @@ export class Line {
 
   /** Makes up for the events about lost nodes that came during a hold. */
   #forgetNodes(): void {
-    const { tracker, index } = this.#parts
+    const { nodeInfo, index } = this.#parts
     for (const node of new Set([...index.nodes.names.keys(), ...index.staleInstances.nodes()]))
-      this.reviewNode(node, internalsOf(tracker).nodeInfo(node)?.reason !== 'silent')
+      this.reviewNode(node, nodeInfo(node)?.reason !== 'silent')
   }
 
   /** If this node has other addresses, the verdict on each other node may change. */
@@ -234,8 +230,8 @@ export class Line {
   }
 
   #place(node: NodeId): Step[] {
-    const { tracker, index } = this.#parts
-    const info = internalsOf(tracker).nodeInfo(node)
+    const { tracker, nodeInfo, index } = this.#parts
+    const info = nodeInfo(node)
     return index.place(node, info?.self === false && isPlainlyOtherHost(info.addresses, tracker.addresses))
   }
 

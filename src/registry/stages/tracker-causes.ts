@@ -1,6 +1,5 @@
 import { RollcallError } from '../../base/errors.ts'
-import { internalsOf } from '../../tracker/internals.ts'
-import type { Tracker } from '../../tracker/tracker.ts'
+import type { RegistryNode } from '../api/node.ts'
 import type { Diff, NodeInfo } from '../../tracker/types.ts'
 import { throwUncaught } from '../../base/uncaught.ts'
 import type { Line } from './line.ts'
@@ -14,7 +13,7 @@ const LOSSES = ['node_dead', 'node_purged'] as const
  * @param closed - called when the tracker has closed
  */
 export function followTracker(
-  tracker: Tracker,
+  { tracker, thaw, stalled }: Pick<RegistryNode, 'tracker' | 'thaw' | 'stalled'>,
   line: Line,
   closed: (reason: RollcallError) => void,
 ): () => void {
@@ -37,7 +36,6 @@ export function followTracker(
     tracker[method]('error', onError)[method]('close', onClose)
   }
   each('on')
-  const { thaw, stalled } = internalsOf(tracker)
   const behind = new Set<object>()
   for (const cause of [thaw, stalled]) {
     cause.onChange = (applies) => {

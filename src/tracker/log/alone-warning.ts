@@ -1,11 +1,14 @@
 import { internalsOf } from '../internals.ts'
+import type { LocalNode } from '../local-node.ts'
 import type { Tracker } from '../tracker.ts'
 import { ALONE_MS, describeSeeds, FIRST_SYNC_ADVICE } from './join-progress.ts'
 import type { Warning } from './repeated-warnings.ts'
 
 /** Warns when a node that was told to join stays alone, after its start or after it lost the others. Returns the end. */
-export function warnWhenAlone(tracker: Tracker, warn: (warning: Warning) => void): () => void {
-  const { clock } = internalsOf(tracker)
+export function warnWhenAlone(
+  { tracker, clock }: Pick<LocalNode, 'tracker' | 'clock'>,
+  warn: (warning: Warning) => void,
+): () => void {
   const isAlone = (): boolean => tracker.diagnostics().alone
   const text = (): string => {
     const unfinished = describeFirstSync(tracker)

@@ -1,10 +1,10 @@
 import { BoundedMap } from '../../base/bounded-map.ts'
 import type { RollcallError, RollcallErrorCode } from '../../base/errors.ts'
 import type { Timer } from '../../base/time/clock.ts'
-import { internalsOf } from '../internals.ts'
+import type { LocalNode } from '../local-node.ts'
 import type { Tracker } from '../tracker.ts'
 import { WARNING_SHARE } from '../trust/own-limits.ts'
-import type { TrackerEvents } from '../types.ts'
+import type { NodeInfo, TrackerEvents } from '../types.ts'
 import { warnWhenAlone } from './alone-warning.ts'
 import { ALONE_MS } from './join-progress.ts'
 import type { Warning } from './repeated-warnings.ts'
@@ -41,14 +41,17 @@ const RESTART_MS = 60_000
 const MAX_FAILED_PEERS = 256
 
 /** Warns of the problems that a node has with its peers and the network. Returns a function that ends this. */
-export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => void): () => void {
+export function warnOfProblems(
+  local: Pick<LocalNode, 'tracker' | 'clock' | 'catchingUp' | 'nodeInfo'>,
+  warn: (warning: Warning) => void,
+): () => void {
   const failedPeers = new BoundedMap<string, true>(MAX_FAILED_PEERS)
-  const { clock, catchingUp } = internalsOf(tracker)
+  const { tracker, clock, catchingUp, nodeInfo } = local
   const silentSeeds = new BoundedMap<string, Timer>(MAX_FAILED_PEERS, (_, timer) => timer.cancel())
   const onProblem = ({ where, error }: TrackerEvents['problem'][0]): void => {
-    if (isDialOfDeadNode(tracker, where, error)) return
+    if (isDialOfDeadNode(nodeInfo(where), error)) return
     // Processes that start together come up in any order, and a seed that restarts is back soon.
-    if (error.code === 'ROLLCALL_PEER_UNREACHABLE' && internalsOf(tracker).nodeInfo(where) === undefined) {
+    if (error.code === 'ROLLCALL_PEER_UNREACHABLE' && nodeInfo(where) === undefined) {
       const check = (): void => {
         silentSeeds.delete(where)
         if (problemGoesOn(tracker, where, error.code)) warnOf(where, error)
@@ -115,7 +118,7 @@ export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => voi
     })
   }
   tracker.on('node_suspected', onSuspected)
-  const stopAlone = warnWhenAlone(tracker, warn)
+  const stopAlone = warnWhenAlone(local, warn)
   return () => {
     stopAlone()
     for (const timer of silentSeeds.values()) timer.cancel()
@@ -125,11 +128,11 @@ export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => voi
 }
 
 /** The log has said that the node is down, and why. Nothing is wrong with the options or the firewall. */
-function isDialOfDeadNode(tracker: Tracker, where: string, { code, message }: RollcallError): boolean {
+function isDialOfDeadNode(node: NodeInfo | undefined, { code, message }: RollcallError): boolean {
   // Its successor answers at its address before it is up.
   const isExpected =
     code === 'ROLLCALL_PEER_UNREACHABLE' || message.includes('a node with another id answers')
-  const reason = isExpected ? internalsOf(tracker).nodeInfo(where)?.reason : undefined
+  const reason = isExpected ? node?.reason : undefined
   return reason === 'refused' || reason === 'replaced'
 }
 
@@ -140,7 +143,7 @@ const CONTRADICTIONS: Partial<Record<RollcallErrorCode, RegExp>> = {
 }
 
 function problemGoesOn(tracker: Tracker, where: string, code: RollcallErrorCode): boolean {
-  const share = internalsOf(tracker).limitShares[where] ?? 0
+  const share = tracker.limitShares[where] ?? 0
   if (code === 'ROLLCALL_LIMIT_NEAR') return share >= WARNING_SHARE
   if (code === 'ROLLCALL_LIMIT_EXCEEDED') return share >= FULL_SHARE
   const dial = tracker.diagnostics().dials.find((each) => each.where === where)

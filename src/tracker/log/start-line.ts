@@ -1,9 +1,10 @@
-import { internalsOf } from '../internals.ts'
-import type { Tracker } from '../tracker.ts'
+import type { LocalNode } from '../local-node.ts'
 
 /** The first line of the log: what to compare if two nodes do not meet. Undefined if the transport does not tell its cluster. */
-export function describeStart(tracker: Tracker): string | undefined {
-  const { transport } = internalsOf(tracker)
+export function describeStart({
+  tracker,
+  transport,
+}: Pick<LocalNode, 'tracker' | 'transport'>): string | undefined {
   if (transport.cluster === undefined) return undefined
   const secrets = transport.accessFingerprints?.()?.secrets
   const secret =

@@ -15,11 +15,12 @@ const NODE_LINES = { perSecond: 10, burstSeconds: 1_000 }
 export function logTracker(tracker: Tracker, logger: Logger): void {
   LOGGERS.set(tracker, logger)
   if (!isLogged(logger, 'warn')) return
-  const start = describeStart(tracker)
+  const local = { ...internalsOf(tracker), tracker }
+  const start = describeStart(local)
   if (start !== undefined) writeLine(logger, 'info', start)
-  const { clock } = internalsOf(tracker)
+  const { clock } = local
   const warnings = new RepeatedWarnings(clock, (line, details) => writeLine(logger, 'warn', line, details))
-  const stop = warnOfProblems(tracker, (warning) => warnings.warn(warning))
+  const stop = warnOfProblems(local, (warning) => warnings.warn(warning))
   const lines = new TokenBucket(NODE_LINES.perSecond, NODE_LINES.burstSeconds)
   const tell = ({ id, name }: NodeInfo, what: string): void => {
     if (lines.take(1, clock.now()))

@@ -3,6 +3,7 @@ import { RollcallError } from '../../../src/base/errors.ts'
 import { createTracker } from '../../../src/create.ts'
 import { cluster, simulate, SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
 import { writeLine, type Logger } from '../../../src/tracker/log/logger.ts'
+import { internalsOf } from '../../../src/tracker/internals.ts'
 import { warnOfProblems } from '../../../src/tracker/log/node-warnings.ts'
 import { StubTransport } from '../stub-transport.ts'
 import { nextUncaught } from '../uncaught.ts'
@@ -49,7 +50,7 @@ test.each([
     await net.until('b is down', 60_000, () => a.tracker.nodes()[1]?.status === 'down')
     const error = new RollcallError('ROLLCALL_PEER_UNREACHABLE', `cannot connect to ${b.id}: no answer`)
     const warnings: unknown[] = []
-    warnOfProblems(a.tracker, (warning) => warnings.push(warning))
+    warnOfProblems({ ...internalsOf(a.tracker), tracker: a.tracker }, (warning) => warnings.push(warning))
     for (const listener of a.tracker.listeners('problem')) listener({ where: b.id, error })
     expect(warnings).toHaveLength(Number(isWarned))
   }),

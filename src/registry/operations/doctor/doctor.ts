@@ -1,6 +1,6 @@
 import { RollcallError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/time/clock.ts'
-import { internalsOf } from '../../../tracker/internals.ts'
+import type { RegistryNode } from '../../api/node.ts'
 import type { Tracker } from '../../../tracker/tracker.ts'
 import type { Survey } from '../../../tracker/views/types.ts'
 import { checkGiven, checkOptions, checkSignal } from '../../api/check.ts'
@@ -31,9 +31,7 @@ const MAX_RUNNING = 4
 /** Time between the starts of two examinations. Other nodes would refuse more requests. */
 const SPACING_MS = 500
 
-export interface DoctorParts {
-  readonly tracker: Tracker
-  readonly clock: Clock
+export interface DoctorParts extends Pick<RegistryNode, 'tracker' | 'clock' | 'nodeInfo' | 'views'> {
   readonly index: ServiceIndex
   readonly line: Pick<Line, 'frozen'>
   readonly unavailable: UnavailableServices
@@ -61,6 +59,7 @@ export class Doctor {
   readonly close: () => void
   readonly #tracker: Tracker
   readonly #clock: Clock
+  readonly #views: RegistryNode['views']
   readonly #index: ServiceIndex
   readonly #lost: LostAddresses
   readonly #safeRollouts: boolean
@@ -68,14 +67,10 @@ export class Doctor {
   readonly #running = new Map<number, Promise<Examination>>()
   #startedAt = -Infinity
 
-  constructor({ tracker, clock, index, line, unavailable, levers, calls, outliers }: DoctorParts) {
-    const counts = new ServiceCounts({
-      index,
-      unavailable,
-      clock,
-      deadlines: internalsOf(tracker).views.deadlines,
-    })
-    internalsOf(tracker).views.useServices(() =>
+  constructor(parts: DoctorParts) {
+    const { tracker, clock, views, index, line, unavailable, levers, calls, outliers } = parts
+    const counts = new ServiceCounts({ index, unavailable, clock, deadlines: views.deadlines })
+    views.useServices(() =>
       Promise.resolve({
         ...counts.view(),
         calls: calls.view(clock.now(), (service, version) => instancesOf(index, service, version).length),
@@ -89,9 +84,10 @@ export class Doctor {
     )
     this.#tracker = tracker
     this.#clock = clock
+    this.#views = views
     this.#index = index
     this.#safeRollouts = outliers.safeRollouts
-    this.#lost = new LostAddresses(tracker)
+    this.#lost = new LostAddresses(parts)
     this.close = this.#lost.followNodes()
   }
 
@@ -107,7 +103,7 @@ export class Doctor {
   }
 
   #defaultTimeoutMs(): number {
-    const { periods } = internalsOf(this.#tracker).views
+    const { periods } = this.#views
     // A request gets half of the time of its survey.
     const forPeriods = pauseMsOf(periods) + 4 * periods.probeTimeoutMs + 2 * MIN_SURVEY_MS
     const forNodes = TIMEOUT_PER_NODE_MS * this.#tracker.nodes().length
@@ -127,7 +123,7 @@ export class Doctor {
   async #run(timeoutMs: number): Promise<Examination> {
     const clock = this.#clock
     const { id, name } = this.#tracker
-    const { views } = internalsOf(this.#tracker)
+    const views = this.#views
     const [at, calledAt] = [clock.wallNow(), clock.now()]
     const leftMs = (): number => calledAt + timeoutMs - clock.now()
     this.#startedAt = Math.max(calledAt, Math.min(this.#startedAt + SPACING_MS, calledAt + timeoutMs / 2))
@@ -153,7 +149,7 @@ export class Doctor {
     const tracker = this.#tracker
     if (tracker.closed) throw new RollcallError('ROLLCALL_CLOSED')
     const own = ownFacts(tracker, this.#index, this.#lost.byNode(), this.#safeRollouts)
-    const survey = await internalsOf(tracker).views.survey(timeoutMs)
+    const survey = await this.#views.survey(timeoutMs)
     if (this.#tracker.closed) throw new RollcallError('ROLLCALL_CLOSED')
     return { ...survey, own }
   }

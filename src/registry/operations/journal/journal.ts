@@ -1,6 +1,4 @@
-import type { Clock } from '../../../base/time/clock.ts'
-import { internalsOf } from '../../../tracker/internals.ts'
-import type { Tracker } from '../../../tracker/tracker.ts'
+import type { RegistryNode } from '../../api/node.ts'
 import type { NodeInfo } from '../../../tracker/types.ts'
 import { incarnationOf, instanceId, ownerOf } from '../../definition/instance.ts'
 import type { ProbeRun } from '../../../health/types.ts'
@@ -15,9 +13,7 @@ import type { Observer, Step as IndexStep } from '../../state/steps.ts'
 /** Notes have their own part of the memory. So many changes of services cannot push them out, nor the reverse. */
 const NOTE_SHARE = 1 / 4
 
-export interface JournalPorts {
-  readonly tracker: Tracker
-  readonly clock: Clock
+export interface JournalPorts extends Pick<RegistryNode, 'tracker' | 'clock' | 'nodeInfo'> {
   readonly index: ServiceIndex
   readonly maxJournalBytes: number
 }
@@ -103,7 +99,7 @@ export class Journal implements Observer {
       reason,
       node,
       nodeName,
-      incarnation: internalsOf(this.#ports.tracker).nodeInfo(node)?.incarnation ?? 0,
+      incarnation: this.#ports.nodeInfo(node)?.incarnation ?? 0,
       ...this.#stamp(STEP_BYTES + 2 * JSON.stringify(lever).length),
     })
   }
@@ -139,7 +135,7 @@ export class Journal implements Observer {
       case 'degraded':
       case 'restored': {
         const { id: node, name: nodeName } = tracker
-        const incarnation = internalsOf(tracker).nodeInfo(node)?.incarnation ?? 0
+        const incarnation = this.#ports.nodeInfo(node)?.incarnation ?? 0
         return { ...step, node, nodeName, incarnation, ...this.#stamp(STEP_BYTES) }
       }
       case 'stale':

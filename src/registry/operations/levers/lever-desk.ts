@@ -1,9 +1,8 @@
 import type { NodeId } from '../../../core/frame.ts'
 import { isLibp2pId, noIdWarning } from '../../../core/node-id.ts'
 import { RollcallError } from '../../../base/errors.ts'
-import type { Clock, Random } from '../../../base/time/clock.ts'
-import { internalsOf } from '../../../tracker/internals.ts'
-import type { Tracker } from '../../../tracker/tracker.ts'
+import type { Random } from '../../../base/time/clock.ts'
+import type { RegistryNode } from '../../api/node.ts'
 import { printValue } from '../../../base/validation.ts'
 import type { Registrations } from '../../registration/registrations.ts'
 import type { RegistryLog } from '../../observers/registry-log.ts'
@@ -19,9 +18,7 @@ import type { Journal } from '../journal/journal.ts'
 import { LEVER_ID } from './order-entry.ts'
 import type { Overlay } from './overlay.ts'
 
-export interface LeverDeskParts {
-  readonly tracker: Tracker
-  readonly clock: Clock
+export interface LeverDeskParts extends Pick<RegistryNode, 'tracker' | 'clock' | 'nodeInfo'> {
   readonly random: Random
   readonly log: RegistryLog
   readonly administrators: ReadonlySet<NodeId>
@@ -44,7 +41,7 @@ export class LeverDesk implements Levers {
   #lastAt = -1
 
   constructor(parts: LeverDeskParts) {
-    const { tracker, clock, random, log, line, audit, outlet } = parts
+    const { tracker, nodeInfo, clock, random, log, line, audit, outlet } = parts
     this.#parts = parts
     this.#administrators = parts.administrators
     this.#own = new OwnOrders(tracker, clock)
@@ -56,6 +53,7 @@ export class LeverDesk implements Levers {
     })
     this.#peers = new PeerOrders({
       tracker,
+      nodeInfo,
       book: this.#book,
       clock,
       random,
@@ -157,9 +155,9 @@ export class LeverDesk implements Levers {
    * another administrator ends it there.
    */
   #releaseElsewhere(id: string): Lever {
-    const { tracker } = this.#parts
+    const { tracker, nodeInfo } = this.#parts
     const ended = this.#book.endedEarly(id)
-    const isOrphan = ended?.scope === 'cluster' && internalsOf(tracker).nodeInfo(ended.by.id)?.status !== 'up'
+    const isOrphan = ended?.scope === 'cluster' && nodeInfo(ended.by.id)?.status !== 'up'
     const isUnseen =
       ended === undefined && typeof id === 'string' && LEVER_ID.test(id) && !this.#book.isBarred(id)
     const isTold = (isOrphan || isUnseen) && this.#administrators.has(tracker.id) && !this.#own.has(id)

@@ -1,8 +1,7 @@
 import type { Entry, NodeId } from '../../../core/frame.ts'
 import type { Json } from '../../../core/json.ts'
-import type { Clock, Random } from '../../../base/time/clock.ts'
-import { internalsOf } from '../../../tracker/internals.ts'
-import type { Tracker } from '../../../tracker/tracker.ts'
+import type { Random } from '../../../base/time/clock.ts'
+import type { RegistryNode } from '../../api/node.ts'
 import type { Diff, DownReason, NodeInfo } from '../../../tracker/types.ts'
 import { printValue } from '../../../base/validation.ts'
 import type { RejectedLever } from '../../api/events.ts'
@@ -33,10 +32,8 @@ interface Unconfirmed {
   endsAt: number
 }
 
-export interface PeerOrdersPorts {
-  readonly tracker: Tracker
+export interface PeerOrdersPorts extends Pick<RegistryNode, 'tracker' | 'clock' | 'nodeInfo'> {
   readonly book: OrderBook
-  readonly clock: Clock
   readonly random: Random
   readonly isAdministrator: (node: NodeId) => boolean
   readonly rejected: (event: RejectedLever) => void
@@ -122,7 +119,7 @@ export class PeerOrders {
   /** Makes the book agree with the entries of an administrator that is up. A new freeze acts after `delayMs`. */
   #compare(node: NodeId, delayMs: number): void {
     const { tracker, book } = this.#ports
-    const info = this.#obeys(node) ? internalsOf(tracker).nodeInfo(node) : undefined
+    const info = this.#obeys(node) ? this.#ports.nodeInfo(node) : undefined
     if (info?.status !== 'up') return
     const entries = tracker.entriesOf(node).filter(isOrder)
     const by = Object.freeze({ id: node, name: info.name })
@@ -214,7 +211,7 @@ export class PeerOrders {
   }
 
   #reject({ node, key }: Entry<Json>, code: RejectedLever['code'], fault: string): void {
-    const name = internalsOf(this.#ports.tracker).nodeInfo(node)?.name || node
+    const name = this.#ports.nodeInfo(node)?.name || node
     const message = `${name} published the lever ${printValue(key)}, which is ignored: ${fault}`
     this.#ports.rejected(Object.freeze({ node, code, message }))
   }
