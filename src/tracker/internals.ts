@@ -5,7 +5,7 @@ import type { NodeId } from '../core/frame.ts'
 import type { Progress } from './engine.ts'
 import type { MonitoredEntries } from './monitors/monitored-entries.ts'
 import type { ResolvedTrackerOptions } from './options.ts'
-import type { Transport } from './ports.ts'
+import type { AccessControl, NetworkFacts } from './ports.ts'
 import type { CatchingUp } from './sync/catching-up.ts'
 import type { Readiness } from './readiness.ts'
 import type { StalledOwners } from './sync/stalled-owners.ts'
@@ -18,10 +18,7 @@ export interface TrackerInternals {
   readonly clock: Clock
   readonly ticks: SharedTicks
   readonly options: Pick<ResolvedTrackerOptions, 'broadcastPeriodMs' | 'downPeriodMs' | 'maxMetaBytes'>
-  readonly transport: Pick<
-    Transport,
-    'cluster' | 'accessFingerprints' | 'isOnAllInterfaces' | 'simulatedServer'
-  >
+  readonly transport: NetworkFacts & Pick<AccessControl, 'accessFingerprints'>
   readonly progress: Progress
   /** Asks other nodes what they believe, and answers them. */
   readonly views: Views

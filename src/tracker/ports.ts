@@ -142,8 +142,12 @@ export interface AccessFingerprints {
   readonly allow: string | undefined
 }
 
-/** Connects a node with others. Implemented by `transports/memory` and `transports/libp2p`. */
-export interface Transport {
+/**
+ * Connects a node with others. Implemented by `transports/memory` and `transports/libp2p`.
+ *
+ * Every transport needs the members that are declared here. Those that it inherits are its capabilities, and are all optional.
+ */
+export interface Transport extends SparseForwarding, AccessControl, Joining, Dialling, NetworkFacts {
   /** Id of this node. Known before `start`. */
   readonly id: NodeId
   /**
@@ -155,11 +159,6 @@ export interface Transport {
    * none. Never rejects.
    */
   publish(message: Uint8Array): Promise<void>
-  /**
-   * Called from within `gossip`: this message must go on to every neighbour. Optional, for a transport that forwards other
-   * messages to only some.
-   */
-  forwardToAll?(message: Uint8Array): void
   /** Resolves when the neighbours have read all published messages, or when the transport stops. Never rejects. */
   flush(): Promise<void>
   /**
@@ -181,17 +180,10 @@ export interface Transport {
   learn(peer: NodeId, addresses: readonly string[], source?: NodeId, waitMs?: number): void
   /** Stops dialling a node that left, was purged, or was replaced at its addresses. */
   forget(peer: NodeId): void
-  /** @internal The node was purged, but may be on the other side of a network split. It is dialled rarely, and failures are not reported. */
-  demote?(peer: NodeId): void
   /**
    * Whether this node may know a node. Whatever it hears of another one is ignored. The answer may change at any time.
    */
   allows(node: NodeId): boolean
-  /**
-   * Another number whenever `allows` may answer differently. Optional: without it, `allows` is called for each known node
-   * in every broadcast period.
-   */
-  readonly accessVersion?: number | undefined
   /** Signs a text with the key of this node's id. The signature is valid in this cluster only. Returns base64. */
   sign(text: string): string
   /** Whether the node signed this text in this cluster. False for an id without a key. */
@@ -204,45 +196,25 @@ export interface Transport {
    * is `unknown` if something listens at its addresses. For a neighbour it may be `refused`, which shows a firewall.
    */
   checkAlive(peer: NodeId, isCheap?: boolean): Promise<Liveness>
-  /** @internal Opens a further connection to a neighbour, and closes it again. Resolves with true if it answered. Never rejects. */
-  dialAgain?(peer: NodeId): Promise<boolean>
-  /** @internal Like `checkAddresses`, but it waits as long as `checkAlive`, which allows for a slow link. */
-  isAccepting?(peer: NodeId): Promise<boolean | undefined>
-  /** @internal */
-  readonly links?: Links
-  /** @internal Whether it listens on all interfaces. `addresses` then has only loopback while the host has no other address. */
-  readonly isOnAllInterfaces?: boolean
-  /** @internal The name of its cluster, for the log. */
-  readonly cluster?: string
-  /** @internal Whether its network is simulated. A node on it has no log by default. */
-  readonly isSimulated?: boolean
-  /** @internal An `OpenSimulated` of `src/fetch`, if a handler of a test answers at this origin. */
-  simulatedServer?(origin: string): unknown
   /** Closes all connections to a neighbour that no longer answers. The transport then dials it again. */
   hangUp(peer: NodeId, why: string): void
+  /** Closes everything. After it resolves, no callback is called. Idempotent. Never rejects. */
+  stop(): Promise<void>
+}
+
+/** A capability of a transport that saves traffic by forwarding most gossip to only some neighbours. */
+interface SparseForwarding {
+  /** Called from within `gossip`: this message must go on to every neighbour. Optional. */
+  forwardToAll?(message: Uint8Array): void
+}
+
+/** A capability of a transport: it controls who may connect, and that can change while the node runs. */
+export interface AccessControl {
   /**
-   * Addresses and nodes that do not answer, and seeds that have not answered yet. Optional, for diagnosis. While a transport of
-   * your own lists a node that is up, all beats of this node take every path.
+   * Another number whenever `allows` may answer differently. Optional: without it, `allows` is called for each known node
+   * in every broadcast period.
    */
-  dials?(): readonly DialState[]
-  /** What this node was told to join. Optional, for diagnosis. */
-  seeds?(): readonly SeedState[]
-  /** @internal Dials the seeds at which nothing listens, without waiting for their back-off. */
-  dialClosedSeeds?(): void
-  /** Whether peers of an earlier run remain whose dial has not failed. Optional: `announced` and `whenReady` wait for them. */
-  hasUntriedPeers?(): boolean
-  /** @internal Whether this item of `dials` is a peer of an earlier run, at whose addresses nothing answers. */
-  isSavedPeerGone?(where: string): boolean
-  /**
-   * @internal Defined if it is not enough for readiness to meet any node. Resolves when enough nodes accept this one, or when
-   * the transport stops. Never rejects.
-   */
-  readonly untilAccepted?: (() => Promise<void>) | undefined
-  /**
-   * Whether anything accepts a connection at an address of the node, even if the node is a neighbour. Changes nothing.
-   * Undefined if it cannot be checked now. Never rejects. Optional, for diagnosis.
-   */
-  checkAddresses?(peer: NodeId): Promise<boolean | undefined>
+  readonly accessVersion?: number | undefined
   /** Undefined if the transport does not control who may connect. Optional, for diagnosis. */
   accessFingerprints?(): AccessFingerprints | undefined
   /**
@@ -250,6 +222,55 @@ export interface Transport {
    * changes nothing.
    */
   reload?(changes: AccessOptions): void
-  /** Closes everything. After it resolves, no callback is called. Idempotent. Never rejects. */
-  stop(): Promise<void>
+}
+
+/** A capability of a transport: it tells how far it has come in joining the cluster, through seeds or peers of an earlier run. */
+export interface Joining {
+  /** What this node was told to join. Optional, for diagnosis. */
+  seeds?(): readonly SeedState[]
+  /** Whether peers of an earlier run remain whose dial has not failed. Optional: `announced` and `whenReady` wait for them. */
+  hasUntriedPeers?(): boolean
+  /** @internal Whether this item of `dials` is a peer of an earlier run, at whose addresses nothing answers. */
+  isSavedPeerGone?(where: string): boolean
+  /** @internal Dials the seeds at which nothing listens, without waiting for their back-off. */
+  dialClosedSeeds?(): void
+  /**
+   * @internal Defined if it is not enough for readiness to meet any node. Resolves when enough nodes accept this one, or when
+   * the transport stops. Never rejects.
+   */
+  readonly untilAccepted?: (() => Promise<void>) | undefined
+}
+
+/** A capability of a transport: it tells which nodes it cannot dial, and dials a node on request. */
+interface Dialling {
+  /**
+   * Addresses and nodes that do not answer, and seeds that have not answered yet. Optional, for diagnosis. While a transport of
+   * your own lists a node that is up, all beats of this node take every path.
+   */
+  dials?(): readonly DialState[]
+  /**
+   * Whether anything accepts a connection at an address of the node, even if the node is a neighbour. Changes nothing.
+   * Undefined if it cannot be checked now. Never rejects. Optional, for diagnosis.
+   */
+  checkAddresses?(peer: NodeId): Promise<boolean | undefined>
+  /** @internal Like `checkAddresses`, but it waits as long as `checkAlive`, which allows for a slow link. */
+  isAccepting?(peer: NodeId): Promise<boolean | undefined>
+  /** @internal Opens a further connection to a neighbour, and closes it again. Resolves with true if it answered. Never rejects. */
+  dialAgain?(peer: NodeId): Promise<boolean>
+  /** @internal The node was purged, but may be on the other side of a network split. It is dialled rarely, and failures are not reported. */
+  demote?(peer: NodeId): void
+  /** @internal Lets the tracker take part in the choice of the connections. */
+  readonly links?: Links
+}
+
+/** A capability of the transports of this package: they describe the network on which they run. */
+export interface NetworkFacts {
+  /** @internal The name of its cluster, for the log. */
+  readonly cluster?: string
+  /** @internal Whether it listens on all interfaces. `addresses` then has only loopback while the host has no other address. */
+  readonly isOnAllInterfaces?: boolean
+  /** @internal Whether its network is simulated. A node on it has no log by default. */
+  readonly isSimulated?: boolean
+  /** @internal An `OpenSimulated` of `src/fetch`, if a handler of a test answers at this origin. */
+  simulatedServer?(origin: string): unknown
 }

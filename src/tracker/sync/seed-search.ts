@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '../../base/time/clock.ts'
-import type { Transport } from '../ports.ts'
+import type { Joining } from '../ports.ts'
 
 const PERIOD_MS = 1_000
 
@@ -9,12 +9,12 @@ const PERIOD_MS = 1_000
  */
 export class SeedSearch {
   readonly #clock: Clock
-  readonly #transport: Transport
+  readonly #transport: Joining
   readonly #seekers = new Set<{ readonly until: number }>()
   #timer: Timer | undefined
   #isClosed = false
 
-  constructor(clock: Clock, transport: Transport) {
+  constructor(clock: Clock, transport: Joining) {
     this.#clock = clock
     this.#transport = transport
   }
