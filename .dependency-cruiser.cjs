@@ -172,7 +172,7 @@ module.exports = {
     only('http', [
       // Only for `page/client`, which has its own rule.
       '^(node_modules/(preact|eventsource-parser)/|src/tracker/diagnostics/diagnostics\\.ts$)',
-      '^src/registry/balance/shares\\.ts$',
+      '^src/registry/balance/(lever-)?shares\\.ts$',
       REGISTRY_API,
       '^src/registry/(forwarded-events|lookup/query|definition/definition|registration/(drain|handle))\\.ts$',
       '^src/tracker/(ports|types|monitors/monitor)\\.ts$',

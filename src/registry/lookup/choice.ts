@@ -1,7 +1,7 @@
 import { BlockList } from '../../base/block-list.ts'
 import type { LookupHit } from '../api/lookups.ts'
 import type { Edited, SharedHits } from '../balance/balancer.ts'
-import type { Part } from '../balance/shares.ts'
+import type { Part } from '../balance/lever-shares.ts'
 import { placeOf, type Slot, type SlotEdit } from '../state/service-record.ts'
 import { millionthsOf, sizeOf, type Group, type Traits } from './groups.ts'
 

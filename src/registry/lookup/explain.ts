@@ -5,7 +5,7 @@ import { instanceId, isOutOfService, readEntry, type ServiceEntry } from '../def
 import { metadataFault } from '../definition/schema.ts'
 import { describeLevers } from '../api/describe-lever.ts'
 import { describeReason } from '../definition/describe-reason.ts'
-import { divide, isShifted } from '../balance/shares.ts'
+import { divide, isShifted } from '../balance/lever-shares.ts'
 import { failingField } from './metadata-filter.ts'
 import { forCalls, judge, usesWeights, type Query } from './query.ts'
 import type { Suspicion } from '../../tracker/types.ts'
