@@ -1,0 +1,1 @@
+export { divide, isShifted } from './lever-shares.ts'
