@@ -144,7 +144,8 @@ export class Membership {
     if (around.runTime(now) < this.#dueAt) return transitions
     this.#dueAt = Infinity
     for (const member of this.#members.values()) {
-      // A member that changes now was due. So the next call visits all again, also those that the limit leaves out.
+      // This is the due time before the step. For a member that is due, it lies in the past, and so does `#dueAt` then.
+      // So the next call visits all members again, also those that `limit` leaves out now.
       const at = dueAt(member, around)
       this.#dueAt = Math.min(this.#dueAt, at)
       if (around.runTime(now) < at) continue
@@ -198,7 +199,7 @@ export class Membership {
     if (was !== undefined) this.#count(was, -1)
     if (was?.life !== member.life && (was?.life.is === 'dead' || member.life.is === 'dead')) {
       this.#recentDeaths = undefined
-      // The number of deaths moves the deadlines of other members.
+      // After many deaths, silent members are suspected sooner. So `judge` must compute all deadlines again.
       this.#dueAt = -Infinity
     }
     if (member.life.is === 'gone') {

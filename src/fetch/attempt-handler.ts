@@ -11,7 +11,10 @@ export type Headers = Parameters<NonNullable<Handler['onResponseStart']>>[2]
 
 /** The call that an attempt belongs to. The handler of the caller sees it as the controller of its request. */
 export interface AttemptOwner extends Controller {
-  /** That of the caller. A connection serves many callers, and its events have the context of none. */
+  /**
+   * The async context of the caller. A connection serves many callers, so its events do not run in that context by
+   * themselves.
+   */
   readonly context: Context
   /** The final response begins. Returns false if another attempt follows. */
   responded(status: number, headers: Headers): boolean
@@ -45,7 +48,7 @@ export class AttemptHandler implements Handler {
   #cancelled: Error | undefined
   /** Undefined until the first byte of a response, and 0 until its status. */
   #status: number | undefined
-  /** Of the body. NaN if it has no `Content-Length`. */
+  /** The bytes of the body that have not arrived yet. NaN if the response has no `Content-Length`. */
   #missingBytes = NaN
   #discardedBytes = 0
   #discardTimer: NodeJS.Timeout | undefined
@@ -83,7 +86,8 @@ export class AttemptHandler implements Handler {
     if (owner === undefined) return
     this.#context.runInAsyncScope(() => {
       if (status >= 200 && !owner.responded(status, headers)) {
-        // Its body is read, so that the connection can be used again. It has arrived with the headers, as a rule.
+        // Another attempt follows, so nobody wants this response. Its body is still read, so that the connection can be
+        // used again. It usually arrives with the headers, and gets a second at most.
         this.#discardTimer = setTimeout(() => this.#stopDiscarding(), 1_000).unref()
         this.#owner = undefined
         return
@@ -101,7 +105,8 @@ export class AttemptHandler implements Handler {
     const owner = this.#owner
     if (owner !== undefined) this.#context.runInAsyncScope(() => this.#caller.onResponseData?.(owner, chunk))
     else if ((this.#discardedBytes += chunk.length) > MAX_DISCARDED_BYTES) this.#stopDiscarding()
-    // Paused at its last bytes, a response would fail if the server closes the connection.
+    // The caller may pause at the last bytes of the body. If the server closed the connection during that pause, the
+    // response would fail although it is complete. So it goes on to its end.
     if ((this.#missingBytes -= chunk.length) === 0) controller.resume()
   }
 
@@ -122,7 +127,8 @@ export class AttemptHandler implements Handler {
   }
 
   onResponseError(_: Controller, error: NodeJS.ErrnoException): void {
-    // These responses are complete at their headers. undici 7 misses a body if they have a `Content-Length`.
+    // A 204 or 304 has no body, but may have a `Content-Length`. undici 7 then reports a missing body as an error,
+    // although the response is complete.
     if (this.#status === 304 || this.#status === 204) {
       this.onResponseEnd({}, {})
       return

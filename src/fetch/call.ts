@@ -114,7 +114,7 @@ export class Call {
   #redialAt: number | undefined
   /** When the wait for an instance ends, while the call has no deadline. */
   #waitEndsAt: number | undefined
-  /** The same for the wait for a slot. */
+  /** When the wait for a slot ends, while the call has no deadline. */
   #queueEndsAt: number | undefined
 
   constructor(context: CallContext, request: CallRequest) {
@@ -171,7 +171,10 @@ export class Call {
     return { selector, chosen: result, avoided: isUntried ? tried : NONE, order: this.#order }
   }
 
-  /** Waits until the deadline for a slot. Without one so far, it waits as long as the call could take at the chosen instance. */
+  /**
+   * Waits for a slot until the deadline. If the call has none yet, it waits as long as all attempts at the chosen
+   * instance could take.
+   */
   queue(
     slots: Slots,
     wish: Wish,
@@ -232,7 +235,7 @@ export class Call {
   /** Whether a sync may bring an instance that this node has missed. A call waits for that once. */
   get #mayWaitForSync(): boolean {
     const { registry, oneService } = this.#context
-    // The wait for an instance covers it.
+    // A call of `createClient` waits for an instance anyway, also for one that a sync brings.
     if (oneService?.mayWait === true) return false
     return !this.#hasWaited && this.#leftMs > 0 && registry.local.thaw.isBehind
   }
@@ -242,7 +245,10 @@ export class Call {
     return oneService?.mayWait === true && this.#waitLeftMs(oneService) > 0
   }
 
-  /** The definition stands in for the instance, until one has set the deadline. */
+  /**
+   * How long the call may still wait for an instance, ms. The default deadline comes from the first instance. Until
+   * there is one, the time-out and the retries of the definition set the limit.
+   */
   #waitLeftMs({ definition }: OneService): number {
     const { plan, path } = this.#request
     if (this.#deadline !== Infinity) return this.#leftMs
@@ -310,14 +316,15 @@ export class Call {
     running.status = status
     if (status >= 500 && status <= 599) {
       running.pick.note('server-error')
-      // The caller may never read the body.
+      // The failure is reported now, because a caller that never reads the body would never end the call.
       if (isUnavailable(status)) running.pick.report('error')
     } else running.pick.endTrial?.(status >= 400 && status <= 499)
     if (status < 429 || !this.#request.isRepeatable) return undefined
     const askedMs = retryAfterMs(retryAfter, this.#context.clock.wallNow())
     if (!isUnavailable(status) && (status !== 429 || askedMs === undefined)) return undefined
     this.#askedUntil = Math.max(this.#askedUntil, this.#now + (askedMs ?? 0))
-    // A 429 is about this caller, so another instance would give the same answer.
+    // A 429 limits this caller, and another instance would give the same answer. So the retry waits for `Retry-After`,
+    // even if it goes elsewhere.
     const pauseMs = this.#takeRetry(running, status === 429 ? askedMs : 0)
     if (pauseMs !== undefined) this.#endAttempt('answered')
     return pauseMs
@@ -344,13 +351,14 @@ export class Call {
       running !== undefined && !isSent && (this.#next !== undefined || this.failOver(why === 'timeout'))
     this.#endAttempt(why, error)
     if (failsOver || (running !== undefined && !isSent && this.#mayWaitForSync)) return 0
-    // If a response has begun, the caller has a part of it.
+    // Once a response has begun, the caller has a part of it, and the request cannot be repeated.
     const mayRetry = running?.status === undefined && (!isSent || this.#request.isRepeatable)
     const pauseMs = running !== undefined && mayRetry ? this.#takeRetry(running) : undefined
     if (pauseMs !== undefined) return pauseMs
     const { oneService } = this.#context
     if (running !== undefined && !isSent && oneService !== undefined && this.#mayWaitForInstance) {
-      // No event says that a registered server listens again.
+      // The instance is registered, but could not be reached. No event will say that it listens again, so the waiting
+      // call tries it again after a pause.
       const redialMs = backoff(REDIAL_MS.first, REDIAL_MS.most, this.#event.attempts.length - 1)
       const hasTime = 2 * redialMs < this.#waitLeftMs(oneService)
       this.#redialAt = hasTime ? this.#now + redialMs : Infinity
@@ -367,7 +375,7 @@ export class Call {
   /** The response is complete, or the call has ended with this error. Call it once. */
   end(error?: Error): void {
     const isObserved = error !== undefined || CHANNELS.attempt.hasSubscribers || CHANNELS.end.hasSubscribers
-    // The usual end. Nobody would read the record of this attempt.
+    // Most calls succeed, and nobody subscribes to their events. They skip the record of the attempt.
     if (!isObserved) {
       this.#running?.pick.report(outcomeOf(this.#running.status))
       return
@@ -423,10 +431,12 @@ export class Call {
     this.#running = undefined
     const now = this.#now
     const ms = now - startedAt
-    // A deadline of the caller says nothing about the instance, unless that has had its whole time-out.
+    // If the deadline of the call ends an attempt before the time-out of that attempt, the instance may have answered
+    // in time. So that is not reported as its error.
     const hadItsTime = status !== undefined || now - waitingSince >= options.timeoutMs - 1
     const isCutShort = why === 'timeout' && this.#leftMs <= 1 && !hadItsTime
-    // The instance must have had most of the caller's time. A wait, an earlier attempt or a slow upload may have used it up.
+    // A call that is given up counts against the instance only if it waited for this instance for at least half of its
+    // time. Otherwise a queue, an earlier attempt or a slow upload has used that time.
     const wasSilent = status === undefined && this.#isFresh && waitingSince <= (this.#startedAt + now) / 2
     const isOverdue = isCutShort || error?.name === 'TimeoutError'
     if (wasSilent && (isOverdue || why === 'aborted')) pick.note(isOverdue ? 'overdue' : 'abandoned')

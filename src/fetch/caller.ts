@@ -101,8 +101,9 @@ export class Caller {
   }
 
   /**
-   * A mock that replaces `fetch` may intercept sockets too, but only new ones. And after a pause of this process, a connection
-   * may be closed although Node has not read that yet.
+   * Drops all open connections in two cases. If the global `fetch` was replaced, a test may have installed a mock that
+   * also intercepts sockets, but only new ones. And if this process was paused, a server may have closed a connection,
+   * although Node has not read that yet.
    */
   #renewConnections(): void {
     const { pauses } = this.#context.registry.local.thaw

@@ -99,7 +99,7 @@ function watch(socket: Socket & { readonly alpnProtocol?: unknown }, writer: Con
   socket.on('error', (error: NodeJS.ErrnoException) => {
     if (CLOSED.includes(error.code) && socket.bytesRead > 0) closes.set(error, isHttp2 ? 'abrupt' : 'idle')
   })
-  // HTTP/2 writes without these methods.
+  // HTTP/2 does not write through the methods below, so they would never release the context of the call.
   if (isHttp2) writer.pop()
   for (const method of ['_write', '_writev'] as const) {
     const write = socket[method]?.bind(socket) as ((...args: unknown[]) => void) | undefined

@@ -135,7 +135,8 @@ export class Exchange implements AttemptOwner, UploadOwner {
     for await (const chunk of body) {
       const bytes = typeof chunk === 'string' ? Buffer.from(chunk) : (chunk as Uint8Array)
       left -= bytes.length
-      // It does not throw, because leaving the loop may wait for ever for a stream of `fetch`.
+      // A body that is longer than its `Content-Length` aborts the call. A `throw` would first leave the loop, and with
+      // a stream of `fetch` that can wait for ever.
       if (left < 0) this.abort(new (undici().errors.RequestContentLengthMismatchError)())
       if (this.#isOver) return
       chunks.push(bytes)
@@ -190,7 +191,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
     const attempt = (this.#attempt = new AttemptHandler(this, this.#handler))
     this.#timeOutAt(this.#call.connectDueAt)
     const path = pathAtInstance(given.path, target.prefix)
-    // A pool knows its origin.
+    // The request needs only the path at the instance, because the pool supplies the origin.
     let request = path === given.path ? given : { ...given, path }
     if (name !== undefined && target.origin.startsWith('https:'))
       request = { ...request, servername: given.servername ?? name }
@@ -203,7 +204,8 @@ export class Exchange implements AttemptOwner, UploadOwner {
   #timeOutAt(dueAt: number): void {
     this.#timer?.cancel()
     if (dueAt === Infinity) return
-    // A body that nobody reads must not keep the process alive.
+    // Once the caller has a response, it may never read the body. The timer of that body must not keep the process
+    // alive.
     const clock = this.#hasLength === undefined ? this.#parts.clock : inBackground(this.#parts.clock)
     // A timer of Node may fire a little early.
     const onExpiry = (): void =>
@@ -214,10 +216,12 @@ export class Exchange implements AttemptOwner, UploadOwner {
   #timedOut(): void {
     const [call, attempt] = [this.#call, this.#attempt]
     if (this.#hasLength !== undefined) {
-      // Without a length, the body may be a stream that is meant to stay open.
+      // The body has timed out. That is no fault of the instance if the caller was not reading, or if the response has
+      // no length, because it may be a stream that is meant to stay open.
       if (!this.#hasLength || !(this.#handler.isReading ?? !this.paused)) call.excuse()
     } else if (attempt !== undefined && this.#parts.clock.now() < call.dueAt) {
-      // Only the time for connecting has ended.
+      // The timer was for connecting, and the attempt itself still has time. It goes on if it has a connection by now,
+      // or if there is no other instance to try.
       if (attempt.isSent || !call.failOver(true)) {
         this.#timeOutAt(call.dueAt)
         return
@@ -242,14 +246,15 @@ export class Exchange implements AttemptOwner, UploadOwner {
     }
     this.#hasLength = headers['content-length'] !== undefined
     this.#timeOutAt(this.#handler.takesLongBodies === true ? Infinity : this.#call.bodyDueAt)
-    // An instance that refuses an upload may close at once, and so cut its own answer.
+    // An instance that refuses an upload with a 4xx may close the connection at once, and so cut off its own answer.
+    // That must not count as a failure of the instance.
     if (status >= 400 && status < 500 && (this.#request.body ?? null) !== null) this.#call.excuse()
     return true
   }
 
   locationFor(location: string): string {
     const { origin } = this.#request
-    // The proxy has no origin, and its own rules.
+    // Requests of the proxy have no origin. It rewrites `Location` by its own rules.
     return origin === undefined
       ? location
       : serviceLocation(location, this.destination, new URL(origin).origin)
@@ -272,10 +277,11 @@ export class Exchange implements AttemptOwner, UploadOwner {
       this.#instance !== undefined
     ) {
       this.#isResent = true
-      // The other idle connections may be closed too.
+      // The server may have closed its other idle connections too, so the request goes over a new one.
       this.#send(this.#instance, 'once')
     } else {
-      // Twice in one call is a failure.
+      // Any server may close an idle connection, so that does not count against it. It does count if it also closes the
+      // new connection on which the request was sent again.
       if (how === 'idle' && !this.#isResent) this.#call.excuse()
       this.failed('reset', error)
     }

@@ -10,7 +10,8 @@ export const hostHandler = (caller: Handler): Handler => (acceptsLegacy() ? with
 
 /** Early versions of undici 7 give no raw headers, and `fetch` reads only those. */
 const withRawHeaders = (caller: Handler): Handler =>
-  // A proxy of a frozen handler itself may not return other methods.
+  // The target is a new object, because the handler may be frozen, and a proxy must return the very methods of a frozen
+  // target.
   new Proxy(Object.create(caller) as Handler, {
     get(_, name): unknown {
       const method: unknown = Reflect.get(caller, name)
@@ -18,7 +19,8 @@ const withRawHeaders = (caller: Handler): Handler =>
       if (name !== 'onResponseStart' && name !== 'onRequestUpgrade') return method.bind(caller)
       return (...args: StartArguments): unknown => {
         const [controller, , headers] = args
-        // After an informational response, the controller has the headers that were added for that one.
+        // If a 1xx response came first, the controller still has the raw headers that were added here for that
+        // response. They must be replaced too.
         if (!controller.rawHeaders || lacksRawHeaders.has(controller)) {
           lacksRawHeaders.add(controller)
           controller.rawHeaders = rawHeadersOf(headers)

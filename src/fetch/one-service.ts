@@ -64,7 +64,8 @@ export class OneService {
     this.#stopWatching ??= this.#watch()
     return () => {
       this.#waiting.delete(wake)
-      // A call that is woken may wait again at once.
+      // A call that was woken and finds nothing waits again at once. So the watch ends only if nobody waits a moment
+      // later.
       if (this.#waiting.size === 0) queueMicrotask(this.#stopIfIdle)
     }
   }
@@ -78,7 +79,7 @@ export class OneService {
     const registry = this.#registry
     const unsubscribe = registry.watch(this.definition.name, undefined, ANY_INSTANCE).subscribe(this.#wakeAll)
     const detach = registry.attach({ close: () => Promise.resolve().then(this.#wakeAll) })
-    // The service may run on a seed.
+    // The missing service may run on a seed that is just restarting. So the seeds are dialled often while a call waits.
     const endSearch = registry.local.catchingUp.seedSearch.begin()
     return () => {
       endSearch()

@@ -1,10 +1,13 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { RollcallError } from '../base/errors.ts'
 
-/** A function that was global before this module was loaded cannot have a client inside. */
+/** The global `fetch` when this module was loaded. No client existed then, so this function cannot lead back to one. */
 const original = globalThis.fetch
 
-/** A wrapper of the global `fetch` may use a client for requests of its own, such as a login. But not so deeply. */
+/**
+ * A wrapper of the global `fetch` may use a client for requests of its own, such as a login, so some nesting is normal.
+ * This depth can only be an endless loop.
+ */
 const MAX_DEPTH = 8
 
 interface Passed {
@@ -12,7 +15,10 @@ interface Passed {
   isOpen: boolean
 }
 
-/** It is in use only while a replaced `fetch` has a call, because it slows all promises before Node 24. */
+/**
+ * Tells a call how deeply it is nested. Before Node 24, an `AsyncLocalStorage` slows all promises of the process. So it
+ * is enabled only while a replaced `fetch` has a call.
+ */
 const passed = new AsyncLocalStorage<Passed>()
 let open = 0
 

@@ -16,7 +16,7 @@ export interface Outgoing {
 
 type Encoded = readonly [body: Outgoing['body'], type?: string]
 
-/** `fetch` writes all but PATCH in upper case. */
+/** The methods that `fetch` turns into upper case. It sends any other as it was given, even `patch`. */
 const USUAL_METHOD = /^(?:GET|HEAD|POST|PUT|DELETE|OPTIONS)$/i
 
 const USUAL_VALUES: Readonly<Record<string, readonly unknown[]>> = {
@@ -100,7 +100,10 @@ function encode(body: unknown): Encoded {
   return types.isArrayBuffer(body) ? [new Uint8Array(body).slice()] : encodeAsText(body)
 }
 
-/** `fetch` leaves its source open when a request ends early. To cancel a stream of `Readable.toWeb` can crash the process. */
+/**
+ * Hides the method `return` of a body, so that a request which ends early leaves its source open, as `fetch` does. To
+ * cancel a stream of `Readable.toWeb` can crash the process.
+ */
 const neverClosed = (source: AsyncIterable<unknown>): AsyncIterable<unknown> => ({
   [Symbol.asyncIterator]() {
     const chunks = source[Symbol.asyncIterator]()
@@ -125,7 +128,7 @@ async function encodeForm(form: FormData): Promise<Encoded> {
   }
   const encoded = new (platformResponse())(marked)
   const all = await encoded.text()
-  // Node 24.16 never frees a `Blob` that it has read as a stream.
+  // A form without files is sent as a text, because Node 24.16 never frees a `Blob` that it has read as a stream.
   const body =
     files.length === 0 ? all : new Blob(all.split(mark).flatMap((text, at) => [text, files[at] ?? '']))
   return [body, encoded.headers.get('content-type') ?? '']

@@ -67,7 +67,7 @@ export async function ownFetch(route: Route, first: URL, init: RequestInit): Pro
 const targetOf = ({ href, origin }: URL): string => href.slice(origin.length).split('#', 1)[0] ?? ''
 
 function locationOf({ headers: { location } }: Head, base: URL): URL {
-  // Each character of a header is one byte.
+  // undici gives each byte of a header as one character, but a `Location` may be UTF-8. So its bytes are decoded again.
   const text = Buffer.from([location].flat().join(', '), 'latin1').toString()
   const url = URL.canParse(text, base.href) ? new URL(text, base) : undefined
   if (url === undefined || !/^https?:$/.test(url.protocol) || url.username + url.password !== '')
@@ -133,7 +133,8 @@ async function askHost(
   })
   late = ofBody
   const { status, statusText, headers, body } = response
-  // It reads ahead, so that a short body has arrived before the deadline.
+  // The deadline also covers the body. This stream reads ahead, so that a short body is complete in time even if the
+  // caller reads it much later.
   const ahead = new TransformStream({ flush: () => timer?.cancel() }, undefined, {
     highWaterMark: MAX_UNREAD_BYTES,
     size: ({ length }: Uint8Array) => length,

@@ -84,11 +84,13 @@ export class Pools {
     const free = (): void => {
       if (!isFull) return
       isFull = false
-      // Within an event of undici, a request would be written in the async context of the one before.
+      // This runs inside an event of undici, in the async context of the request that has just ended. A waiting request
+      // that was sent from here would be written in that context.
       queueMicrotask(() => slots?.freed(id))
     }
     const unused = (): void => {
-      // No event says that a stale instance is gone. So a pool also ends with its last connection.
+      // Pools usually close at `service_down`. A stale instance is called after that event, and no later one says that
+      // it is gone. So a pool also closes with its last connection.
       if (!isCurrent()) return
       if (pools.size === 1) this.#retire(id)
       else if (pools.delete(key)) made.close()

@@ -19,7 +19,8 @@ export function platformResponse(from: typeof Response = Response): typeof Respo
 function classOver(Base: typeof Response): Fetched {
   const facts = Symbol('facts')
   const factsOf = (response: object): Facts | undefined => Reflect.get(response, facts) as Facts | undefined
-  // The types declare the getters and `clone` as fields.
+  // The base class is cast, because the types declare the getters and `clone` of `Response` as fields, which a method
+  // cannot override.
   class Own extends (Base as new (...args: unknown[]) => object) {
     constructor(body: ReadableStream | null, given: Facts) {
       super(body, given.status === 200 ? undefined : { status: Math.min(given.status, 599) })
@@ -35,7 +36,8 @@ function classOver(Base: typeof Response): Fetched {
     Object.defineProperty(Own.prototype, name, {
       configurable: true,
       enumerable: true,
-      // The constructor of `Response` reads the status.
+      // The constructor of `Response` reads the status before the facts are set. The getter of the base class answers
+      // then.
       get(this: object): unknown {
         return factsOf(this)?.[name] ?? Reflect.get(Base.prototype, name, this)
       },
@@ -81,7 +83,8 @@ export function bodyOf(incoming: Incoming, { headers }: Head): ReadableStream {
 
 function close(controller: ReadableByteStreamController): void {
   controller.close()
-  // A reader with a buffer of its own still waits. The types of Node 20 lack this request.
+  // `close` does not end a pending read into the reader's own buffer, so that read is answered with 0 bytes. The cast
+  // is for the types of Node 20, which lack `byobRequest`.
   const request = controller.byobRequest as { respond(bytes: number): void } | undefined
   request?.respond(0)
 }

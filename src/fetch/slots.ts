@@ -55,7 +55,10 @@ export class Slots {
   readonly #full = new Set<string>()
   readonly #groups = new Map<CallSelector, Group>()
   #unfollow: (() => void) | undefined
-  /** A call that chooses again must queue, because an older one may want its new choice. */
+  /**
+   * True while waiting calls choose again. Each must queue even if its new choice has a free slot, because an older
+   * call may want that slot.
+   */
   #isReviewing = false
 
   /** @param follow - reports when lookups may choose other instances. Returns a function that ends this. */
@@ -79,7 +82,8 @@ export class Slots {
     if (!this.#full.has(chosen.service.id)) return chosen
     const [takers, group] = [selector.takers(), this.#groups.get(selector)]
     const place = placeOf(wish)
-    // An earlier call would have taken a free slot.
+    // A call that needs this very instance must wait. So must one for which an equal call waits already: if another
+    // instance had a free slot, that call would have taken it.
     if (!place.startsWith(ANY) || (group?.takers === takers && queueIn(group.queues.get(place), avoided)))
       return undefined
     for (const [id, hit] of takers)
@@ -118,14 +122,20 @@ export class Slots {
     }
   }
 
-  /** Gives away the free slots of these instances. A call that is sent can change the lookups, as the trial of an outlier does. */
+  /**
+   * Gives the free slots of these instances to waiting calls. It reviews the lookups after each call that it sends,
+   * because that can change them: an outlier that has got its trial call takes no further one.
+   */
   #offer(ids: readonly string[]): void {
     const left = [...ids, ...this.#review()]
     for (let id; (id = left.pop()) !== undefined;)
       if (!this.#full.has(id) && this.#wakeFirstFor(id)) left.push(id, ...this.#review())
   }
 
-  /** Returns false if no call waits for this instance. One that can use no other chooses again, because its key may have moved. */
+  /**
+   * Wakes the oldest call that may use this instance. Returns false if there is none. A call that waited for this one
+   * instance chooses again, because its hash key may have moved to another one meanwhile.
+   */
   #wakeFirstFor(id: string): boolean {
     let next: Waiter | undefined
     let free: LookupHit | undefined
@@ -188,7 +198,9 @@ function placeOf({ selector, chosen, avoided }: Wish): string {
   if (balance === 'hash' || balance === 'first') return id
   const taker = takers.get(id)
   if (taker !== undefined) return kindOf(selector, taker)
-  // It tests an instance with a reduced share, or is a retry that has had to go to another version or zone.
+  // The chosen instance is not among those that take any call. Either this call tests an instance with a reduced share,
+  // and may use any other one instead. Or it is a retry that has tried all of those, and must wait for its choice in
+  // another version or zone.
   return avoided.filter((each) => takers.has(each)).length >= takers.size ? id : ANY
 }
 

@@ -14,7 +14,10 @@ import { withOneLength, type Route } from './route.ts'
 import { onAbort } from './signals.ts'
 import { acceptsLegacy, undici } from './undici-api.ts'
 
-/** If the call has reached its instance, the error of its attempt comes first, because it says more. */
+/**
+ * The timer around the option `fetch` fires so long after the deadline, ms. If the call has reached an instance, its
+ * own time-out then comes first, and that error says more.
+ */
 const LATER_MS = 50
 
 /** Gives a call to a `fetch`, with a dispatcher that leads to the service. It also ends a call that waits in that function. */
@@ -39,7 +42,8 @@ export async function throughFetch(
   const { leftMs, clock } = route
   const answer = fetch(url.href, { ...init, dispatcher: { dispatch } as never })
   const { promise: ended, reject } = deferred<never>()
-  // A function that heeds the signal goes first, because it may have an error of its own for it.
+  // The given `fetch` may listen to the signal too, and reject with an error of its own. The timer lets that error come
+  // first.
   const abort = (reason: unknown): void => void setTimeout(() => reject(reason), 0)
   const stopListening = isAbortSignal(signal) ? onAbort(signal, abort) : undefined
   if (signal?.aborted === true) abort(signal.reason)

@@ -52,7 +52,8 @@ export class LongBody extends Blob {
         }
       }
     } catch (error) {
-      // A blob may stand for a file.
+      // A blob may stand for a file, and reading that can fail. The call is then aborted, so that the error does not
+      // count against the instance.
       this.#owner.abort(toError(error))
       throw error
     }
@@ -125,7 +126,7 @@ export class Upload {
     if (this.#kept === undefined) return next
     const copy = Promise.resolve(next).then((chunk) => {
       if (chunk.done === true) return chunk
-      // The source may use its buffer again.
+      // The chunk is kept to send it again. It is copied, because the source may reuse its buffer for the next chunk.
       const value = Buffer.from(chunk.value as Uint8Array)
       if ((this.#keptBytes += value.length) > PART_BYTES) this.#kept = undefined
       return { value }

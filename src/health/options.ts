@@ -95,7 +95,8 @@ export function resolveHealthOptions(options: HealthOptions, isAwaited = false):
 function resolveReadiness(given: ProbeOptions | Check, isAwaited: boolean): ResolvedProbe {
   const probe = resolveProbe('readiness', given)
   if (!isAwaited || (typeof given !== 'function' && given.periodMs !== undefined)) return probe
-  // More failures are needed, so that a slow start is not called a failure any sooner.
+  // Until it first passes, the probe runs every second. `fall` rises to match, so that a slow start has as much time as
+  // with the usual period before it counts as a failure.
   const fall = 1 + ((probe.fall - 1) * probe.periodMs) / AWAITED_PERIOD_MS
   return { ...probe, atFirst: { periodMs: AWAITED_PERIOD_MS, fall } }
 }

@@ -28,7 +28,7 @@ export class Notes {
   /** Returns the ref of the note, or undefined if there is no room for it. */
   tellOf({ topic, key, ref, meta }: Entry<Json>, more: JsonObject = {}): number | undefined {
     if (!this.#local.progress.canAddNote()) return undefined
-    // The longest meta does not fit into another one.
+    // A meta near the size limit does not fit into a note, which adds fields. The note is then written without it.
     return (
       this.write({ topic, key, ref, meta, ...more }) ?? this.write({ topic, key, ref, meta: {}, ...more })
     )

@@ -11,7 +11,10 @@ type Entries = readonly Entry<Json>[]
 /** `wasHeld`: the leave of the entry was held back until now. */
 type OnOffline = (last: Entry<Json>, wasHeld: boolean) => void
 
-/** The last leave of a key. An entry can leave twice, so it cannot stand for its leave. */
+/**
+ * The last leave of a key. An entry can leave, return with its node and leave again. So each leave is an object of its
+ * own, and the timer of an earlier one does not end the grace of a later one.
+ */
 interface Leave {
   readonly entry: Entry<Json>
   readonly at: number
@@ -93,7 +96,8 @@ export class OnlineKeys {
       if (!keys.has(entry.key)) seen.firsts.push(entry)
       this.#topics.set(entry.topic, keys.set(entry.key, true))
     }
-    // A node that was down comes back with the same entries. One that was held back has never left.
+    // A node that was down comes back with the same entries. If the leave of such an entry is still held back,
+    // subscribers have never seen it go, so they get no join either.
     const returned = new Set(joins.filter((entry) => this.#isHeld(entry)))
     for (const entry of returned) this.#release(entry)
     for (const entry of joins) {
@@ -171,7 +175,7 @@ export class OnlineKeys {
   #expire(wave: Wave): void {
     this.#waves.delete(wave)
     for (const leave of wave.leaves.reverse()) {
-      // The keys that are left belong to `endingWithNode`.
+      // A listener of `offline` may have closed the node. The remaining keys are then left to `endingWithNode`.
       if (this.#local.tracker.closed) return
       const { topic, key } = leave.entry
       if (this.heldIn(topic)?.get(key) !== leave) continue

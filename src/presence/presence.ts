@@ -93,7 +93,8 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   override beforeListening(event: string | symbol): void {
     super.beforeListening(event)
     if (this.closed || (event !== 'online' && event !== 'offline' && event !== 'status')) return
-    // Not in the constructor, because `removeAllListeners` removes this one too.
+    // This listener is added here and not in the constructor, because a program that calls `removeAllListeners` removes
+    // it too.
     const emitter = this as EventEmitter
     emitter.off('removeListener', this.#onListenerRemoved).on('removeListener', this.#onListenerRemoved)
     if (event !== 'status') this.#responsibilities[event].claim()
@@ -354,7 +355,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     reporter?.leave()
   }
 
-  /** Also after `close` was called, because these reports count as made. */
+  /** It also emits after `close` was called. The reporter counts these statuses as reported, so nobody would repeat them. */
   readonly #reportStatuses = (statuses: readonly Status[]): void => {
     this.#events.push(() => {
       for (const { entry, online, since, at } of statuses)
@@ -390,7 +391,8 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
       const { id } = this.#local.tracker
       const { catchingUp } = this.#local
       const { isMine } = this.#responsibilities[event]
-      // The first sync brings users who came long ago, perhaps before it brings the older claims.
+      // The first sync brings users who came long ago, and may bring them before the older claims of other listeners.
+      // This node would then wrongly take itself to be responsible for them.
       const isOldNews = event === 'online' && catchingUp.expectsFirstSync
       for (const entry of entries) {
         if (this.#closed) return

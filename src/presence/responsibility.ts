@@ -17,7 +17,7 @@ const SPREAD_MS = 1_000
  */
 export class Responsibility {
   readonly #local: Local
-  /** Of the claims. The meta of a claim is its rank. */
+  /** The topic of the claims. The meta of a claim is its rank. */
   readonly #topic: string
   #claim: { readonly monitor: Monitor; readonly at: number; ref?: number; retry?: Timer } | undefined
 
@@ -51,13 +51,15 @@ export class Responsibility {
     if (this.#claim !== undefined || tracker.closed) return
     this.#claim = { monitor: new Monitor(), at: clock.now() }
     const claim = this.#claim
-    // The clock of this node may be behind.
+    // The rank is the wall clock, but above all known ranks. Otherwise a new node whose clock is behind would take
+    // over.
     const rank = Math.max(clock.wallNow(), ...this.#claims.map((other) => rankOf(other) + 1))
     try {
       claim.ref = tracker.track(claim.monitor, this.#topic, 'listener', rank)
       tracker.flush()
     } catch {
-      // The node writes too fast, which must not make `on` throw.
+      // The write was refused, for example by `maxWritesPerSecond`. `presence.on` must not throw for that, so the claim
+      // is tried again later.
       claim.retry = clock.setTimer(() => {
         this.release()
         this.claim()

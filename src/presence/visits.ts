@@ -10,8 +10,10 @@ import { idOf, Notes, readNote } from './notes.ts'
 const TRANSIT_MS = 250
 
 /**
- * Makes grace the same on all nodes, whenever this one flushes. A join and a leave between two beats cancel each other, so
- * a note tells of that visit. And a return goes out before the grace ends elsewhere.
+ * Makes the grace of a key end at about the same time on all nodes, although they learn of this node's writes only with
+ * its beats. A join and a leave between two beats cancel each other, so a note tells the others of that visit. And when
+ * a user returns shortly before the grace ends, the beat is sent early, so that no other node reports the user as
+ * offline.
  */
 export class Visits {
   readonly #local: PresenceNode
@@ -25,7 +27,7 @@ export class Visits {
   constructor(local: PresenceNode, graceMs: number) {
     this.#local = local
     this.#graceMs = graceMs
-    // One period until it is sent, and one until a node that missed it has synced.
+    // A note must stay for one period until it is sent, and for another until a node that missed that beat has synced.
     this.#notes = new Notes(local, NOTE_TOPICS.visits, 2 * local.options.broadcastPeriodMs + TRANSIT_MS)
   }
 
@@ -61,9 +63,11 @@ export class Visits {
   of({ node, joins, leaves }: Diff): Entry<Json>[] {
     const notes =
       node === this.#local.tracker.id ? [] : joins.filter(({ topic }) => topic === NOTE_TOPICS.visits)
-    // The visits of a node that comes up are as old as its other leaves.
+    // A diff that joins `$node` is that of a node which comes up, with all its entries. Its notes tell of old visits,
+    // which are ignored like all other leaves from that time.
     if (notes.length === 0 || joins.some(({ topic }) => topic === '$node')) return []
-    // A sync brings entries before their beat.
+    // A sync can bring an entry before the beat that would have had it. This node has then seen the visit itself, and
+    // the note comes together with the leave.
     const seen = new Set(leaves.map(({ ref }) => ref))
     return notes.flatMap((note) => readNote(note) ?? []).filter(({ ref }) => !seen.has(ref))
   }

@@ -44,7 +44,8 @@ export function readKeyLines(text: string, ownName: RegExp, source: Source, warn
   if (first !== undefined) {
     for (const line of doubtful) {
       if (OTHER_COMMENT.test(line.text)) refuse(line)
-      // A random password looks like this, and a sentence does not.
+      // This line is skipped as a comment or a setting. But one long word without spaces may be a random password, so
+      // that gets a warning.
       if (/^\S{16,}$/.test(line.value))
         warn(`${source.place(line.number)} counts as a comment or a setting. ${QUOTE_IT}`)
     }
@@ -79,7 +80,7 @@ function classify(text: string, ownName: RegExp): Pick<Line, 'kind' | 'value'> {
   const value = valueOf(text)
   if (text.startsWith('#'))
     return { kind: /^#+(?:\s|$)|ROLLCALL_/.test(value) ? 'ignored' : 'doubtful', value }
-  // One of 4,096 keys in Base64 begins with //.
+  // Base64 is tested before the other kinds of comment, because one of 4,096 keys begins with //.
   if (/^[a-z\d+/]{14,}==?$/i.test(value) && value.length % 4 === 0) return { kind: 'key', value }
   if (OTHER_COMMENT.test(text)) return { kind: 'doubtful', value }
   const [start = '', name] = ASSIGNMENT.exec(text) ?? []

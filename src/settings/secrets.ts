@@ -30,7 +30,8 @@ export function readSecretVariable(name: string, text: string, warn: Warn): Secr
   const parts = unquote(text).split(',').map(trim)
   if (parts.length > 1 && parts.every(isEncodedKey)) return { secret: secretOf(parts.map(keyOf), source) }
   const secret = secretOf(keysOfVariable(text, only, source, warn), source)
-  // A program that passes the variable to the option `secret` uses it as it stands.
+  // Another node may pass the raw variable to the option `secret`, with its quotes or spaces. That text is accepted as
+  // a fallback, so that both nodes can connect.
   return secret === text ? { secret } : { secret, fallbackSecret: [text] }
 }
 
@@ -48,7 +49,8 @@ function keysOfVariable(text: string, only: Line | undefined, source: Source, wa
 
 function readSecretLines(text: string, source: Source, warn: Warn): readonly Line[] {
   const lines = readKeyLines(text, OWN_NAME, source, warn)
-  // `openssl` and `base64` end a line at 64 and 76. It is no proof, because two keys can look the same.
+  // `openssl` and `base64` wrap a long key after 64 and 76 characters. Two separate keys can look the same, so this is
+  // a warning and not an error.
   const [wrapped] = /^(?![\da-f]+\s)(?:[a-z\d+/]{64}|[a-z\d+/]{76})\s+[a-z\d+/]+=+$/im.exec(text) ?? []
   if (wrapped !== undefined)
     warn(

@@ -31,7 +31,8 @@ export function readTokenVariable(name: string, text: string, syntax: TokenSynta
 
 function findLine(text: string, source: Source, warn: Warn): Line {
   const [line, second] = readKeyLines(text, OWN_NAME, source, warn)
-  // Unlike a secret, a token never begins with #.
+  // `readKeyLines` takes a single line such as `#abc` for the key, because a secret may begin with #. A token cannot,
+  // so here it is a comment.
   if (line.text.startsWith('#')) throw sourceError(source, 'has only comments, and no token', line.number)
   if (second !== undefined)
     throw sourceError(source, 'has a second token: it must have one, on one line', second.number)

@@ -51,10 +51,12 @@ export function warnOfUnknownVariables(env: Env, warn: Warn): void {
   for (const [name, value] of Object.entries(env)) {
     const upper = name.toUpperCase()
     if (value === undefined || !/^ROLLCALL_(?!TEST_)/.test(upper) || names.has(name)) continue
-    // On Windows, the case of a name does not matter.
+    // On Windows, `env.ROLLCALL_JOIN` also finds `rollcall_join`, so that name is in use. On other systems it is not,
+    // and gets the warning.
     if ((KNOWN.includes(upper) && env[upper] !== undefined) || isOfKubernetes(name, value)) continue
     names.add(name)
-    // The line `ROLLCALL_SECRET: abc=` of an env file puts the secret into the name.
+    // With the line `ROLLCALL_SECRET: abc=` in an env file, the secret becomes a part of the name. So only the start of
+    // the name is shown.
     const shown = name.replace(/[^\w-].*/s, '…')
     warn(`The variable ${shown} is unknown, and has no effect. The nearest known name is ${nearestTo(shown)}`)
   }

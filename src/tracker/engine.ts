@@ -192,7 +192,8 @@ export class Engine {
     }
     this.#writeNodeEntry()
     this.#state = 'running'
-    // The clock of a test may stand still.
+    // This uses the system clock, because the clock of a test may stand still, and the problems would then never be
+    // reported.
     if (this.#earlyProblems.length > 0) systemClock.setTimer(() => this.#reportEarlyProblems(), 0)
     // A random part of the period, so that nodes started together do not send together.
     const delayMs = random.next() * broadcastPeriodMs
@@ -281,7 +282,8 @@ export class Engine {
       leftOutOf: (node) => this.known.holdings.leftOutOf(node),
       behindSince: (node) => this.#syncer.behindSince(node),
       peerReports: this.#reconciler.peerReports,
-      // An owner that is refused may never come up, and so never be suspected.
+      // A node whose entries exceed a limit may never come up, and only a node that is up can be suspected. The
+      // diagnostics show it as `flooding` anyway.
       suspicionOf: (node) =>
         this.known.suspicions.of(node) ?? (this.known.isRefused(node) ? 'flooding' : undefined),
       suspicions: this.known.suspicions.counts,

@@ -169,7 +169,8 @@ export class FailureDetector {
       if (this.#hints.isAnswer(hint)) this.members.weigh(node, { is: 'contradicted' })
       this.#takeAnswer(node, hint.incarnation, [challenge], via)
     }
-    // A challenge alone accuses nobody. Its sender has heard the node.
+    // A hint `late` with a challenge comes from a node that has heard this member, and only wants proof that it lives.
+    // That is no reason to check it.
     else if (kind !== 'late' || challenge === undefined) this.#takeHint(author, hint)
   }
 
@@ -234,13 +235,15 @@ export class FailureDetector {
   #changed({ node, status }: Member, event: Change['event']): void {
     if (event !== 'up') return
     if (this.#exchange.serve(this.#membership.get(node)?.downPeriodMs)) this.prober.rescheduleAll()
-    // The neighbours probably miss it too.
+    // The node was down here, and is back. The neighbours have probably taken it down too, so they get its fresh age at
+    // once.
     if (status === 'down') this.#exchange.spread()
   }
 
   #started(incarnation: number, earlier = -Infinity): void {
     const wallNow = this.#options.clock.wallNow()
-    // A node in a crash loop counts once.
+    // Many starts at once are a sign of load. A node whose last incarnation was young too is in a crash loop, and is
+    // not counted again.
     if (isYoung(incarnation, wallNow) && !isYoung(earlier, wallNow)) this.#ports.load.observeStart()
   }
 
@@ -272,7 +275,8 @@ export class FailureDetector {
     const isFar = this.#isLarge && !this.#options.transport.neighbours().includes(author)
     if (isFar && !isAccused && challenge === undefined) this.#ports.broadcaster.missed()
     if (isAccused || challenge === undefined) this.#ports.broadcaster.answerHint(isAccused)
-    // Some nodes need a later beat: the answer may overtake the hint, and a firewall may refuse a dial just after it.
+    // In a large cluster, a second beat follows a little later. The first one does not convince a node that gets it
+    // before the hint, or whose dial is refused by a firewall just after it.
     if (this.#isLarge && isAccused) this.#ports.broadcaster.floodBeatWithin(this.#options.probeTimeoutMs)
   }
 

@@ -56,10 +56,12 @@ export class Readiness {
   /** Call it when the transport has started. */
   start(): void {
     const { catchingUp } = this.#parts
-    // Otherwise a seed that is a little late would be dialled only after the node has warned that it is alone.
+    // A seed may start a moment after this node. With the usual back-off, it could be dialled again only after the
+    // warning that this node is alone. So in the first seconds, it is dialled often.
     catchingUp.seedSearch.begin(ALONE_MS)
     if (!catchingUp.expectsOthers) this.#syncWait = 'over'
-    // The result of the vote must not depend on when the program first asks.
+    // The seeds are counted from the start, and not from the first call of `whenReady`. Otherwise the result would
+    // depend on when the program asks.
     if (this.#vote === 'due') this.#check()
   }
 
@@ -71,7 +73,8 @@ export class Readiness {
   get unreadyReason(): UnreadyReason | undefined {
     if (this.#isClosed) return 'closed'
     if (this.#parts.isIsolated()) return 'isolated'
-    // The sync comes first, because the seeds that it lists as members need no question.
+    // The seeds are counted after the sync, because those that it lists as members need not be asked whether they
+    // accept this node.
     if (this.#metNodeAt !== undefined)
       return this.#hasSynced(this.#metNodeAt) && this.#isAccepted() ? undefined : 'joining'
     if (this.#parts.catchingUp.expectsOthers) return 'joining'

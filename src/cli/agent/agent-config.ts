@@ -76,7 +76,8 @@ export async function readAgentConfig(
   }
   checkFileOptions(registryInFile)
   checkFileOptions(httpInFile)
-  // A node with a role often runs beside an agent, which has the default port.
+  // A proxy or a registrar often runs beside an agent, which already listens on the default HTTP port. So it gets an
+  // HTTP API only if its options ask for one.
   const hasHttp = role === undefined || http !== undefined || flags.http['port'] !== undefined
   const given = givenOptions(flags, env, registryInFile, warn)
   return {

@@ -57,14 +57,15 @@ async function serve(
   log: AgentLog,
 ): Promise<void> {
   const fatalError = new Promise<RollcallError>((resolve) => registry.tracker.once('error', resolve))
-  // For example by a command in its console. After an identity conflict, `error` comes first.
+  // The node can also close without a signal, for example by a command in its console. After an identity conflict,
+  // `error` comes before `close`, so the race below ends with the error.
   const closed = new Promise<void>((resolve) => registry.tracker.once('close', resolve))
   // Loaded on demand, because no other command needs it. The HTTP server and the console close with the registry.
   const { serveHttp } = await import('../../http/server.ts')
   const httpOptions = config.http && { metrics: await metricsOf(registry), ...config.http }
   const console = config.console && (await openConsole(registry, config.console))
   const role = config.role && (await startRole(config.role, registry, log))
-  // It starts last, because `/readyz` speaks for the whole process.
+  // The HTTP API starts last, because `/readyz` must not say "ready" before the console and the role run.
   const http = httpOptions && (await serveHttp(registry, httpOptions))
   if (log.startLine !== undefined) log.info(log.startLine)
   printer.onOutputError(({ message }) =>
@@ -75,7 +76,8 @@ async function serve(
   )
   logJoin(registry, log)
   const error = await Promise.race([stopped, fatalError, closed])
-  // First, because a registrar that stops ends its registrations.
+  // The role stops before the shutdown begins, because a registrar then ends its registrations, and the next line
+  // counts those that are left.
   const roleStopped = role?.stop()
   // Calls do not pass through this process, so there is nothing to wait for: other nodes only have to see `draining`.
   const until = registry.registrations().length > 0 ? (): void => undefined : undefined

@@ -30,7 +30,11 @@ export const FIRST_SIGN_MS = 5_000
 
 type Timing = Pick<Surroundings, 'limits' | 'runTime' | 'counts' | 'ages' | 'load' | 'haveManyDied'>
 
-/** The longer down period of both nodes. If the member does not tell its own, its promise shows one that is much longer. */
+/**
+ * The down period between this node and a member: the longer one of both. Until the member has told its own, it is
+ * estimated from the time within which the member promises its next heartbeat. That estimate counts only if it is more
+ * than twice the period of this node.
+ */
 function downPeriodOf(
   { downPeriodMs, lastBeat }: Member,
   { limits, counts }: Pick<Timing, 'limits' | 'counts'>,
@@ -49,10 +53,12 @@ export const beatsRarely = (member: Member, limits: LivenessLimits): boolean =>
 /** The age above which a member is suspected, ms. */
 function suspiciousAgeOf(member: Member, timing: Timing): number {
   const [{ limits, ages, load }, periodMs] = [timing, downPeriodOf(member, timing)]
-  // After many deaths, a silent node has probably died together with all neighbours that could have told of it.
+  // When many nodes have just died, a silent node has probably died too, together with all neighbours that could have
+  // reported it. So it is suspected sooner.
   const part = timing.haveManyDied() ? OF_DOWN_PERIOD.exchange : OF_DOWN_PERIOD.suspect
   const slowMs = Math.min((load.stretch - 1) * limits.probeTimeoutMs, OF_DOWN_PERIOD.step * periodMs)
-  // The ages of a node behind several gateways or slow links are always high.
+  // The ages of a node behind several gateways or slow links are always high. So a node is suspected only when its age
+  // is well above its usual one.
   const unusualMs = Math.min(1.5 * ages.usualMs(member.node), (1 - OF_DOWN_PERIOD.ask) * periodMs)
   return Math.max(part * periodMs + slowMs, unusualMs)
 }
@@ -89,8 +95,9 @@ export function deadlines(
 }
 
 /**
- * From this run time on, the member has been silent for too long to be shown. A peer that was paused offers such nodes. If their
- * heartbeats are rare, they need the time of an ask, or they would go down again before their first age has arrived.
+ * From this run time on, the member has been silent for too long to be shown. A peer that was paused can offer such a
+ * node in a sync. If the node rarely sends heartbeats, the limit is earlier by the time that it takes to ask it for a
+ * beat. Otherwise it would come up, and go down again before its first age has arrived.
  */
 function showableUntil(member: Member, timing: Timing): number {
   const part = beatsRarely(member, timing.limits) ? 1 - OF_DOWN_PERIOD.ask : 1
@@ -108,7 +115,10 @@ export const admissibleUntil = (member: Member, timing: Timing): number =>
 export const isTooOld = (member: Member, now: number, timing: Timing): boolean =>
   timing.runTime(now) > deadlines(member, timing).suspectAt
 
-/** A question is repeated once if the node was heard while it was down, and again if it is heard after that. */
+/**
+ * When to repeat an unanswered question to a node that is down. The first one is repeated if the node was heard after
+ * it went down. A repeat is repeated only if the node was heard again after it.
+ */
 export function repeatQuestionAt({ life, lastBeat, doubt: { questions } }: Member): number {
   if (questions === undefined || !('since' in life)) return Infinity
   return lastBeat.heardAt > (questions.isRepeat ? questions.lastAt : life.since)
@@ -117,8 +127,9 @@ export function repeatQuestionAt({ life, lastBeat, doubt: { questions } }: Membe
 }
 
 /**
- * A hung process is often killed, and only a dial shows that. The transport dials only the peers that it has chosen, so a node that
- * had dialled all its neighbours itself would get none.
+ * When to dial a suspected former neighbour, to see whether its port still accepts. A hung process is often killed, and
+ * only a refused dial shows that. The transport redials only the peers that it has chosen itself. So if the hung node
+ * had opened all its connections, no transport would dial it.
  */
 export function checkPortAt(member: Member, { limits, load }: Timing): number {
   if (!isUnheard(member) || member.proof.link !== 'closed') return Infinity

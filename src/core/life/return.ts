@@ -81,7 +81,10 @@ export function canComeUp(member: Member, now: number, around: Surroundings): bo
 
 const isSilent = ({ life }: Member): boolean => life.is === 'down' && life.reason === 'silent'
 
-/** The node has lived at this time. It is up at `via`, which has no later beat of it. */
+/**
+ * An age from `via` shows that the node lived at `livedAt`. So the node is up at `via`, which can send a beat that is
+ * missing here.
+ */
 function considerAge(member: Member, livedAt: number, via: NodeId, now: number, around: Surroundings): Step {
   if (member.life.is === 'joining') return to(member, { do: 'admit' })
   const syncWith = around.heldBeat(member.node) < member.lastBeat.beat ? via : undefined
@@ -90,7 +93,10 @@ function considerAge(member: Member, livedAt: number, via: NodeId, now: number, 
     : to(member)
 }
 
-/** An age is probably on its way. If none comes in the time of an answer, the node gets a challenge. */
+/**
+ * A silent node was heard, and an age that shows whether it lives is probably on its way. So this notes a question
+ * without sending one. If no age comes in the time of an answer, the node gets a challenge.
+ */
 const awaitAge = (member: Member, now: number, around: Surroundings): Step =>
   to(
     isWorthAsking(member, now, around) && !member.doubt.questions
@@ -109,7 +115,8 @@ function considerBeat(member: Member, via: NodeId, now: number, around: Surround
   }
   if (isSilent(member) && around.ages.cover(node)) return awaitAge(member, now, around)
   if (!isWorthAsking(member, now, around)) return to(member)
-  // A firewall that refused its dials may be gone. In a small cluster, the two nodes should be neighbours again.
+  // The node was taken for dead, but its beats arrive. Perhaps a firewall refused the dials, and is gone now. In a
+  // small cluster, all nodes should be neighbours, so it is dialled again.
   const dial = life.is === 'dead' && mayConnectToAll(around.counts) ? [DIAL] : []
   return chain(ping(member, via, via, now, around), (next) => to(next, ...dial))
 }
@@ -133,7 +140,8 @@ function considerOffer(member: Member, via: NodeId, now: number, around: Surroun
   if (isSilent(member) && around.ages.cover(node)) return awaitAge(member, now, around)
   const asked = isWorthAsking(member, now, around) ? ping(member, via, via, now, around) : undefined
   if (life.is === 'dead' && !mayConnectToAll(around.counts)) return asked ?? to(member, hintOnce(around))
-  // After a split, each node would otherwise connect to each node of the other side.
+  // When a split heals, many silent nodes are offered at once. They are asked by gossip and not dialled, or each node
+  // would connect to each node of the other side.
   const isOneOfMany = areMany(around.counts.silent) || around.requests.isOpen
   if (isOneOfMany && !around.isNeighbour(node))
     return asked ?? (isQuestionOpen(member, now, around) ? to(member) : to(member, { do: 'requestBeats' }))
@@ -145,7 +153,8 @@ export function considerDial(member: Member, isAccepted: boolean, now: number, a
   // The process that accepts may be a later one with the same id, so the node itself is asked for its head.
   if (isAccepted)
     return takeAnswer(member, { is: 'answered', askedAt: now, syncWith: member.node }, now, around)
-  // Either the peer that offered it has missed the death, or the node lives and this one cannot dial it.
+  // The dial failed. Either the peer that offered the node has missed its death, or the node lives and this one cannot
+  // dial it. A hint helps in both cases: its neighbours probe it, and it sends a beat if it lives.
   return member.status === 'down' ? to(member, hintOnce(around)) : to(member)
 }
 

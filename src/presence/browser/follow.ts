@@ -128,7 +128,8 @@ export function followPresence<Meta = JsonObject>(
     })
   }
   const onSilence = (): void => {
-    // A long list on a slow link looks like silence too.
+    // The server may be well, and only need long to send a large list over a slow link. So the next connection gets
+    // twice the time.
     patience *= 2
     giveUp()
   }
@@ -142,7 +143,8 @@ export function followPresence<Meta = JsonObject>(
     clearTimeout(timer)
     clearTimeout(listTimer)
     const isServerWell = hasList && isClosedByLink() && socket.shouldReconnect
-    // Otherwise a page that keeps moving would collect all its rooms.
+    // This connection has sent a new topic, so the page has probably moved, and the topics that it never sent are
+    // dropped. Otherwise a page that keeps moving and reconnecting would collect all its rooms.
     if (hasNewTopic) view = withoutTopics(old.rooms, old.counts)
     hasList = hasNewTopic = false
     old.rooms = new Set(Object.keys(view.rooms))
@@ -156,7 +158,7 @@ export function followPresence<Meta = JsonObject>(
       periodMs = message.payload.periodMs
       if (hasList) patience = PATIENCE
     }
-    // Before `show`, which may throw or close the socket.
+    // The timer is renewed before the message is shown, because `show` may throw or close the socket.
     watch()
     if (message === undefined) return
     const { topic, event, payload } = message
@@ -201,12 +203,14 @@ export function shareState(socket: ReconnectingWebSocket): (state: unknown) => v
   const send = (): void => {
     if (text !== undefined && socket.readyState === socket.OPEN) socket.send(text)
   }
-  // No event tells the program's own close from a lost connection.
+  // The event `close` is the same for the program's own close and for a lost connection. Only the first may forget the
+  // state, so the method is wrapped.
   const close = socket.close.bind(socket)
   socket.close = (code, reason): void => {
     text = undefined
     close(code, reason)
-    // The listeners of the close may have shared more. If one has reconnected, that is for the new connection.
+    // `close` calls the listeners, and one may have shared a state again. That is forgotten too, unless a listener has
+    // reconnected: then it is meant for the new connection.
     if (!socket.shouldReconnect) text = undefined
   }
   let hasList = false
@@ -214,7 +218,8 @@ export function shareState(socket: ReconnectingWebSocket): (state: unknown) => v
     hasList = false
     send()
   })
-  // A server that awaits its check of the session does not listen yet when the socket opens.
+  // A server may still be checking the session when the socket opens, and then misses the state. So the state is sent
+  // again with the first list.
   socket.addEventListener('message', ({ data }) => {
     if (hasList) return
     hasList = PRESENCE_EVENTS.includes(parse(data)?.event)

@@ -34,6 +34,10 @@ export class Completeness {
   }
 }
 
-/** A node that is cut off suspects the others before it counts as isolated. A flapping node is suspected although it answers. */
+/**
+ * Whether a node may have users of which this one has not heard: its writes are missing, or it is suspected. A
+ * suspicion counts, because this node may be cut off, and suspects the others before it knows that. Flapping does not
+ * count, because such a node answers.
+ */
 const mayHaveNews = ({ status, behind, suspicion }: NodeDiagnostics): boolean =>
   status === 'up' && (behind || (suspicion !== null && suspicion !== 'flapping'))

@@ -70,7 +70,8 @@ export class KeyTimes {
   }
 
   apply({ node, joins, leaves, reason }: Diff): void {
-    // The users of a silent node leave after `downPeriodMs`, but nobody has seen them in that time.
+    // The users of a silent node leave only after `downPeriodMs`. They count as last seen when their node was last
+    // heard.
     const silenceMs = reason === 'silent' ? Math.ceil(this.#local.tracker.silenceOf(node)) : 0
     const seenAt = Math.min(this.#upToDateAt, this.now - silenceMs)
     const visits = joins.flatMap((entry) => (entry.topic === NOTE_TOPICS.visits && readNote(entry)) || [])

@@ -42,7 +42,8 @@ export class Office {
 
   constructor(local: Local) {
     this.#local = local
-    // The clock of this node may be behind.
+    // The rank is the wall clock, but above all known ranks. Otherwise a new node whose clock is behind would take
+    // over.
     this.#rank = Math.max(local.clock.wallNow(), ...this.#claims.map(({ rank }) => rank + 1))
   }
 

@@ -15,7 +15,10 @@ import { RecentChanges, type Change, type KeyState } from './recent-changes.ts'
 const TICK_MS = 250
 /** The claims of nodes that began to listen together with this one may be on their way for so long. */
 const SPREAD_MS = 1_000
-/** So that the reports after a kill do not block the node. */
+/**
+ * When a node with many users is killed, their reports are spread over several turns of the event loop, so that they do
+ * not block this node.
+ */
 const MAX_REPORTS_PER_TURN = 1_000
 /** Each tells what became of a node that was silent. */
 const OUTCOMES = ['node_up', 'node_dead', 'node_purged'] as const
@@ -41,7 +44,7 @@ export class StatusReporter {
   #roles: Roles = { mine: undefined, reporter: undefined, deputy: undefined, witnessed: 0 }
   /** `starting`: it has neither reported, nor seen another node in that role. */
   #state: 'starting' | 'reporting' | 'following' | 'leaving' = 'starting'
-  /** Ticks count it, so it leaves out the pauses of this node. */
+  /** The time for which this reporter has run, ms. Each tick adds `TICK_MS`, so a pause of the process does not count. */
   #runTime = 0
   #inOfficeAt = -Infinity
   #lastAt = 0
@@ -130,7 +133,8 @@ export class StatusReporter {
     this.#times.apply(diff)
     const isOwn = node === this.#local.tracker.id
     for (const entry of joins) {
-      // A reporter that got the writes of two nodes in another order has seen this key offline.
+      // A user may leave one node and join another. A reporter that got the leave first has seen the key offline, even
+      // if this node has not. So each join is remembered, in case this node has to take over.
       if (isUserTopic(entry.topic)) this.#note(this.#joinOf(entry))
       else if (entry.topic === NOTE_TOPICS.reminders && !isOwn) this.#onReminder(entry)
     }
@@ -154,12 +158,18 @@ export class StatusReporter {
     if (this.#lost.delete(node.id)) this.#doubtAll()
   }
 
-  /** A sync has brought the reporter up to date, and left out the users who came and went. */
+  /**
+   * The reporter was suspected, and answers again. It catches up by a sync, which leaves out the users who came and
+   * went meanwhile. So the recent changes are doubted (S3).
+   */
   readonly #onRecovered = ({ node }: { readonly node: NodeInfo }): void => {
     if (node.id === this.#roles.reporter) this.#doubtRecent()
   }
 
-  /** S4. */
+  /**
+   * Another listener may have missed changes, or reported wrong ones. So all remembered changes and all online keys are
+   * due again (S4).
+   */
   #doubtAll(): void {
     for (const change of this.#recent.all) change.notedAt = this.#runTime
     for (const entry of this.#keys.all()) this.#note(this.#joinOf(entry))
@@ -185,7 +195,8 @@ export class StatusReporter {
         this.#schedule()
         break
       }
-      // S2. If this node were killed now, nobody would report that the user has left.
+      // A user of this node is reported only when the deputy has its entry. If this node were killed before that,
+      // nobody would report that the user has left (S2).
       const join = change.online ? change.entry : change.visit?.entry
       if (join?.node === this.#local.tracker.id && join.ref > this.#roles.witnessed) continue
       statuses.push(...this.#statusesOf(change))
@@ -220,7 +231,7 @@ export class StatusReporter {
     } else if (this.#state === 'reporting') {
       if (roles.deputy !== undefined && roles.deputy !== before.deputy) this.#remindOfHeld()
     } else if (this.#knowsAllClaims()) {
-      // S3.
+      // This node takes over, and cannot know which recent changes its predecessor has reported (S3).
       if (this.#state === 'following') this.#doubtRecent()
       if (roles.deputy !== undefined) this.#remindOfHeld()
       this.#state = 'reporting'
@@ -233,7 +244,10 @@ export class StatusReporter {
     return this.#state === 'following' || this.#runTime >= SPREAD_MS || tracker.nodes().length === 1
   }
 
-  /** A new node does not know the keys that are in their grace. */
+  /**
+   * Tells the other listeners of the keys that are in their grace. A deputy that started after they left has never seen
+   * them, and could not report them as offline.
+   */
   #remindOfHeld(): void {
     for (const entry of this.#keys.held()) this.#reminders.tellOf(entry, { since: this.#times.leftAt(entry) })
     this.#local.tracker.flush()
@@ -250,12 +264,16 @@ export class StatusReporter {
     if (this.#leaving !== undefined && this.#runTime > this.#leaving.at + SPREAD_MS)
       this.#end(this.#office.hasOthers())
     if (this.#leaving !== undefined || this.#runTime % 1_000 !== 0) return
-    // A silent reporter may be dead.
+    // A reporter that is silent may be dead, and its successor needs these changes. So they are kept longer by the time
+    // of its silence.
     const settledAt = this.#runTime - this.#settleMs - tracker.silenceOf(this.#roles.reporter ?? tracker.id)
     for (const change of this.#recent.all) if (change.notedAt < settledAt) this.#settle(change)
   }
 
-  /** S5. */
+  /**
+   * The settling time of a change is over. If it was doubted, the reporter reports it once more, and another listener
+   * reminds the reporter of it. Otherwise it is forgotten (S5).
+   */
   #settle(change: Change): void {
     if (this.#state === 'following') {
       if (this.#tell(change)) this.#recent.forget(change)
@@ -270,7 +288,10 @@ export class StatusReporter {
     return online || !isDoubted || !isMine || this.#reminders.tellOf(entry, { since }) !== undefined
   }
 
-  /** Tells at once what only this node may know, because it may end before the settling time does. */
+  /**
+   * Writes all reminders now. Usually they wait for the settling time, but this node is giving up its role, and may be
+   * gone by then.
+   */
   #remindOfAll(): void {
     for (const change of this.#recent.all) this.#tell(change)
     if (this.#state === 'reporting') this.#remindOfHeld()
@@ -308,7 +329,8 @@ export class StatusReporter {
     this.#isClosed = true
     this.#tick.cancel()
     this.#turn?.cancel()
-    // A listener that only answered late must correct these reports.
+    // This node takes itself for the last listener, and reports everybody as offline. If another one has only answered
+    // late, the empty reminder makes it correct these reports (S6).
     if (!hasSuccessor) this.#reminders.write({})
     this.#reminders.close()
     if (hasSuccessor || this.#leaving === undefined) return

@@ -8,7 +8,7 @@ import type { RecentCalls } from './recent-calls.ts'
 import { areAllWaiting, isOutage } from './streak-verdict.ts'
 import type { Result, VersionCalls } from './version-calls.ts'
 
-/** Shorter pauses end soon anyway, so they need not end with an outage. */
+/** When an outage of all instances is over, only pauses above this length are ended early. Shorter ones end soon anyway. */
 const SHORT_PAUSE_MS = 2_000
 
 /** How much a failure says, after the earlier ones of its hash key. */
@@ -56,7 +56,8 @@ export class Breaker {
     record.errors = record.pauses = 0
     this.#records.readmit(record)
     if (!record.isInOutage) return
-    // The outage is over. Without this, the first instance would get all calls until the long pauses of the others end.
+    // All instances were failing, and this one works again, so the outage is over. The others are tested now. Otherwise
+    // this one would get all calls until their long pauses end.
     this.#records.retest(matching.all(), ({ cause }) => cause !== undefined)
     record.isInOutage = false
   }
@@ -99,7 +100,9 @@ export class Breaker {
       if (!peers.isStreakWorse(record, own)) this.#endPausesOfOutage(record, peers)
       else if (!isPaused(record)) this.#open(record, peers)
     }
-    // A test that its caller cancels does not show whether the errors have ended.
+    // A test call has failed, but the instance was not paused again. If it failed in another way than the calls that
+    // caused the pause, for example because its caller cancelled it, it does not show whether those failures have
+    // ended. Then another test is due.
     if (!isPaused(record) && record.halfOpen !== undefined)
       this.#records.readmit(record, record.cause === kind ? undefined : 'due')
   }
@@ -110,7 +113,11 @@ export class Breaker {
     this.#records.retest(peers.rejectedBy(record.version), isPaused)
   }
 
-  /** All fail alike, so there is nothing to gain from pauses. But a streak that went on while this version worked has its own cause. */
+  /**
+   * The streak of this instance is no worse than the calls to its peers, so all fail alike, and pauses gain nothing.
+   * They end, except those that began before the last call that this version served: such an instance has a fault of
+   * its own.
+   */
   #endPausesOfOutage(record: CallRecord, peers: Peers): void {
     if (peers.kind !== 'error') return
     const { lastUnfailed } = this.#recent.of(record.name, record.version)
@@ -142,7 +149,9 @@ export class Breaker {
       hasMoved: this.#keys.avoidedBy(record.name, key)?.has(instance) === false,
     }
     calls.lastFailedKey = key
-    // A key stays with its instance in a shared outage, and while its long polls are idle.
+    // Moving a key helps only if its instance does worse than the others. So it stays while all instances fail. Calls
+    // that were given up may be long polls without news: then it also stays if its instance has served other calls, or
+    // if the calls to the others wait too.
     const mayMove = (window: FailureWindow): boolean => {
       const peers = this.#peersOf(kind, record, result, matching)
       const theirs = peers.since(window.marks[0])

@@ -13,15 +13,22 @@ import type { Result } from './version-calls.ts'
 const REDUCED = { below: 0.3, until: 0.96 }
 const OUTLIER = { below: 0.05, until: 0.25 }
 /**
- * Shares first fall to this part, and again with each further streak of faults. So the failures go on until they also suffice to name the
- * version in the log, and a reduction by chance stays mild.
+ * A share does not fall to its planned value at once. It first falls to this part, and by this factor again with each
+ * further streak of faults. So a reduction by chance stays mild, and a bad version keeps failing calls until there are
+ * enough to name it in the log.
  */
 const STEP = 0.4
-/** For the same reason, they stop at the first step below this share for a while: failures within one second may be a single burst. */
+/**
+ * Within `ms` of the first reduction, the steps stop once they are below `share`. Failures so close together may be a
+ * single burst.
+ */
 const HOLD = { share: 0.05, ms: 1_000 }
 /** While a share is reduced, the shares of its service are computed at least this often. */
 const REVIEW_MS = 250
-/** A computation passes over all instances. So between two of them, it waits for one call for each instance beyond these. */
+/**
+ * Computing the shares passes over all instances. To keep the cost of a call constant in a large service, the next
+ * computation waits for one call for each instance beyond this number.
+ */
 const CHEAP_INSTANCES = 16
 const PROBE_MS = { first: 1_000, most: 30_000 }
 const MAX_LOOKUPS = 8
@@ -83,7 +90,8 @@ export class CallShares {
   startTiming(): number | undefined {
     if (!this.#isOn) return undefined
     const { records, clock } = this.#parts
-    // Without the hash, the turns of a balancer could leave out some instances.
+    // The counter is hashed. With exactly every eighth call, a balancer that takes turns among two, four or eight
+    // instances would always have the same one timed.
     return this.reductions > 0 || (mix(records.results) >>> 8) % CALLS_PER_TIMING === 0
       ? clock.now()
       : undefined
@@ -123,8 +131,9 @@ export class CallShares {
   }
 
   /**
-   * Whether an instance takes this diverted call. It may hang, so until it has served one, it takes one at a time. Its open calls
-   * may be streams, so it also takes one after each pause, which doubles.
+   * Whether an instance takes a call that was diverted from a reduced one. If it has served no call since the reduction
+   * began, it may hang, so it takes one call at a time. But its open call may be a long stream. So it also takes
+   * another one after a pause, which doubles each time.
    */
   takes(instance: Instance): boolean {
     const { pending = 0, timer, reduction, counts } = this.#parts.records.byId.get(instance.id) ?? {}
@@ -169,7 +178,8 @@ export class CallShares {
       const isHeld = reducing.lowestShare < HOLD.share && result.at - reducing.reducedAt < HOLD.ms
       const isInStreak = result.kind !== 'rejected' && (record.windows[result.kind]?.streak ?? 0) > 1
       if (reduction !== undefined && !isHeld && !isInStreak) reducing.lowestShare *= STEP
-      // A peer that was idle may have broken meanwhile.
+      // This instance has served no call since another one was reduced, and now it fails. It may have broken while it
+      // was idle, so its old results count for less.
       if (reduction === undefined && counts.servedAt < reducing.reducedSince) counts.discount()
     }
     const isReduced = reduction !== undefined

@@ -138,7 +138,8 @@ export class CallTracker implements Outliers {
     if (outcome === 'ok') this.#breaker.close(record, matching)
     else if (outcome === undefined) this.#records.release(record)
     const kind = symptom === undefined ? reported : symptom === 'abandoned' ? symptom : 'error'
-    // Some clients report only errors, and release the other calls.
+    // Some clients report only errors, and release a call that went well. So for a hash key, a release counts as a
+    // success.
     if (kind === undefined && key !== undefined)
       this.keys.succeeded(record.name, key, { instance: record.id, at: this.#parts.clock.now() })
     if (kind !== undefined) {
@@ -161,7 +162,10 @@ export class CallTracker implements Outliers {
     if (record.halfOpen === 'running') this.#records.readmit(record)
   }
 
-  /** The verdict on a node has changed. The calls to a process fail for some seconds before it is suspected. */
+  /**
+   * The verdict on a node has changed. Calls to a hung or dead process fail for some seconds before its node is
+   * suspected. Those failures were counted against its version, and are taken back now.
+   */
   reviewNode(node: string): void {
     if (this.#parts.isInDoubt?.(node) !== true) return
     for (const calls of this.recent.all()) {
@@ -192,7 +196,10 @@ export class CallTracker implements Outliers {
     return outcomes
   }
 
-  /** Returns false for a further call of one `abort()`. */
+  /**
+   * Counts a result. Returns false if it is one more of the calls that a single `abort()` has ended, which count as one
+   * failure.
+   */
   #count(record: CallRecord, result: Result, matching: Matching): boolean {
     const { kind } = result
     if (record.calls?.isDropped !== false) record.calls = this.recent.of(record.name, record.version)

@@ -49,7 +49,8 @@ export class AcquiredPick implements ServicePick {
 
   note(symptom: CallSymptom): void {
     this.#symptom = symptom
-    // The caller may never read the body of an error page.
+    // With `safeRollouts`, the symptom alone makes the call an error. It is counted now, because a caller that never
+    // reads the body of an error page would never end the call.
     if (this.#calls.countsSymptoms) this.release()
   }
 

@@ -6,7 +6,10 @@ import type { CallTracker } from './call-tracker.ts'
 import { createBalancer } from './create-balancer.ts'
 import { GOLDEN_STEP, hashText } from './hash.ts'
 
-/** Another seed than those of `Rendezvous`, so that the part says nothing about the instance. */
+/**
+ * With the seed of `Rendezvous`, the keys of one part would not spread evenly over its instances. So the part is chosen
+ * with another one.
+ */
 const SEED = 0x5f3759df
 
 /** Equal for the instances of one part. */
@@ -42,7 +45,7 @@ export class Shifted {
     let upTo = 0
     this.#sections = parts.map(({ items: hits, share }, at) => {
       const balancer = this.#sections[at]?.balancer ?? this.#create()
-      // The sum of all shares may be a little below 1.
+      // Rounding may leave the sum of all shares a little below 1, so the last part takes all that is left.
       upTo = at === parts.length - 1 ? Infinity : upTo + share
       return { hits, balancer, upTo }
     })

@@ -43,7 +43,8 @@ export class Detour {
 
   pick(instead: LookupHit, reduced: ReadonlySet<string>, key: string): LookupHit | undefined {
     const { parts } = this.answerWithout(reduced)
-    // The percentages of a lever `shift` stay as they are.
+    // Under a lever `shift`, the call stays in the part of the instance that was chosen first, so that the percentages
+    // hold.
     if (parts.length > 1) return this.#shifted.pickBeside(instead, key)
     const hits = parts[0]?.items
     return hits?.at(this.#balancer.pick(hits, key))

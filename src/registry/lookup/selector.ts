@@ -81,7 +81,9 @@ export class Selector implements ServiceSelector {
     const hits = this.#hits
     if (hits.length === 0) {
       this.#counts[this.#miss.error]++
-      // The index learns of a pause from a timer. Only a miss can afford to read the clock.
+      // Right after a pause of the process, this node is behind, but the index learns that only from a timer. A miss
+      // asks directly, so that it is flagged as degraded at once. A hit does not, because reading the clock would slow
+      // each lookup.
       return this.#isBehind() ? asDegraded(this.#miss) : this.#miss
     }
     if (this.#isStale) this.#counts.stale++

@@ -79,7 +79,8 @@ export class LostAddresses {
     }
     const { id, incarnation, addresses } = node
     const last = this.#others.get(id)
-    // After a restart, the node may only have other options.
+    // Addresses are compared only within one incarnation. A node that has restarted may advertise others because its
+    // options have changed, although its host has lost none.
     const earlier =
       last !== undefined && last.incarnation === incarnation ? [...last.lost, ...hostsIn(last.addresses)] : []
     this.#others.set(id, {
@@ -105,7 +106,8 @@ export function warnOfLostAddresses(
     faults = new Map(
       describeUses(tracker, addresses.here()).map((text) => [text, (faults.get(text) ?? 0) + 1]),
     )
-    // At the first check, an address that follows the host may be about to move.
+    // The warning waits for the second check. An address that the registry has chosen follows the host by itself, and
+    // may not have moved yet at the first.
     for (const [text, checks] of faults)
       if (checks === 2)
         warn({ kind: 'lost_address', where: text, text: () => text, goesOn: () => faults.has(text) })

@@ -56,7 +56,7 @@ export function warnOfLocalAddresses(
       const added = [...joins, ...updates.map(({ entry }) => entry)].filter(remember).map(({ ref }) => ref)
       if (added.length > 0) report(added, tracker.nodes())
     } else if (instances.size > 0 && updates.some(({ entry }) => entry.topic === NODE_TOPIC)) {
-      // It may have other addresses.
+      // Another node has changed its `$node` entry. Its new addresses may show that it is on another host.
       reportAll(nodeInfo(node))
     }
   }

@@ -98,13 +98,19 @@ export class Line {
     this.#tell([...placed, ...this.#suspect(node), ...(isLost ? index.forgetSilent(node) : [])])
   }
 
-  /** This node is isolated or behind, or no longer. That passes a freeze. */
+  /**
+   * This node has become isolated or behind, or is so no longer. Unlike a diff, that reaches the readers during a
+   * freeze too.
+   */
   degrade(reason: 'isolated' | 'behind', applies: boolean): void {
     const { index, clock } = this.#parts
     this.#tell(index.degrade(reason, applies ? clock.now() : undefined))
   }
 
-  /** It causes no event, so it need not wait. The next lookup knows it, also inside a listener. */
+  /**
+   * An instance has become an outlier, or is none any more. That emits no event, so it skips the queue, and the very
+   * next lookup knows it, also inside a listener.
+   */
   avoid(step: OutlierStep): void {
     this.#parts.index.touch(step.service)
     this.#tell([step])
@@ -158,7 +164,7 @@ export class Line {
     const authorized = authorizer.review(node, valid)
     const shown = overrides.review(authorized)
     const steps = index.apply(new Map([[node, shown]]), { by: 'owner', reason, reasons })
-    // A suspicion ends without an event when its node goes down.
+    // When a suspected node goes down, no event ends its suspicion. So the suspicion is read again with each diff.
     this.#tell([...placed, ...this.#suspect(node), ...steps])
     this.#settleOverrides()
   }

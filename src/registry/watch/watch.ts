@@ -90,7 +90,8 @@ export class Watch implements ServiceWatch {
       oldest: index.oldestRevision,
     }
     const position = this.#since && positionOf(this.#since, present)
-    // `degraded` changes without a new revision.
+    // `degraded` can change without a new revision. A reader whose `since` has the present revision but another
+    // `degraded` must still get a snapshot.
     const isDegraded = index.nodes.isDegraded
     const isSame = (this.#since?.degraded ?? isDegraded) === isDegraded
     return {

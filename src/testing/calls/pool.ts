@@ -136,7 +136,7 @@ class Connection implements SocketOwner {
     this.#pool.host.onStop.delete(this.#onStop)
   }
 
-  /** A registry that closes lets its calls finish. */
+  /** Only a crash ends the connection. A node that closes in order lets its running calls finish. */
   readonly #onStop = (): void => {
     if (this.#pool.host.hasCrashed) this.close()
   }

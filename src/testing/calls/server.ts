@@ -71,7 +71,10 @@ class Accepted implements SocketOwner {
     this.#running?.left.abort(reason)
   }
 
-  /** After a crash, no code of the process runs. */
+  /**
+   * A node that stops aborts the running request. After a crash, the connection only closes, because no code of the
+   * process may run, not even a listener of the signal.
+   */
   readonly #onStop = (): void => (this.#server.host.hasCrashed ? this.#close() : this.reset())
 
   #close(): void {

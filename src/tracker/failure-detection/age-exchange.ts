@@ -97,8 +97,9 @@ export class AgeExchange {
   }
 
   /**
-   * The down period that the links must serve. Between two nodes the longer one counts, and any link may be on their way. So this is
-   * the second shortest of the cluster.
+   * The down period within which the links must carry the ages. Between two nodes, the longer of their periods counts,
+   * and any link may lie between them. So the shortest period that applies anywhere is the second shortest of the
+   * cluster.
    */
   get periodMs(): number {
     return this.#isActive ? this.#periodMs : Infinity
@@ -136,7 +137,7 @@ export class AgeExchange {
     if (!this.#readers.has(peer) && this.#options.transport.neighbours().includes(peer))
       this.#readers.set(peer, Infinity)
     if (ages.rows.length === 0) return
-    // The link has stalled, and works again. The next answer will be fresh.
+    // These ages were sent long ago, so the link has stalled and works again. A ping gets fresh ones.
     if (now - sentAt > OF_DOWN_PERIOD.exchange * this.#periodMs) this.#pingSoon([peer])
     if (sentAt === -Infinity) return
     let overdueSince = Infinity
@@ -203,7 +204,8 @@ export class AgeExchange {
   }
 
   #markOf(row: Age): number {
-    // A firewall can fake a proof. A later age shows that, although only an answer brings the node back.
+    // A firewall that refuses dials makes a living node look dead. If an age shows that the node has lived since, its
+    // death is not passed on, although only an answer brings it back here.
     if (row.member?.life.is === 'dead') return row.livedAt < row.member.life.since ? DEAD_MARK : NO_MARK
     return row.life === 'up' && !this.#missed.has(row) ? beatMark(row.beat) : NO_MARK
   }
@@ -216,7 +218,8 @@ export class AgeExchange {
     const isNews = now - before > overdueMs && before > -Infinity && isFresher
     if (livedAt > before) {
       if (life === 'up' && now - before < this.#periodOf(row)) {
-        // It rises in steps, so that a single outage does not delay the suspicion in the next one.
+        // The usual age rises by at most one step at a time. Otherwise a single outage would raise it so far that the
+        // next one is suspected late.
         const risenMs = Math.min(now - before, row.usualMs + OF_DOWN_PERIOD.step * this.#periodOf(row))
         row.usualMs = Math.max(risenMs, row.usualMs - FADING * (livedAt - before))
       }
@@ -286,7 +289,8 @@ export class AgeExchange {
 
   #ping(): void {
     const now = this.#options.clock.now()
-    // Nodes with a shorter down period need more pings of this one.
+    // If other nodes have a shorter down period, this one must ping more often for them. So each ping then takes less
+    // of the budget.
     const cost = this.#ports.load.stretch * Math.min(1, this.#periodMs / this.#options.downPeriodMs)
     this.#pingTimer = undefined
     for (const peer of this.#untold) {

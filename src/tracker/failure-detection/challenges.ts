@@ -113,7 +113,8 @@ export class Challenges {
       this.#answerAt = this.#now + Math.max(this.#collectMs(), this.#answers.waitMs(1, this.#now))
       this.#answers.take(1, this.#answerAt)
     }
-    // The beats of all nodes on all paths would keep a slow cluster slow.
+    // An urgent beat takes every path. Under load the answer is a plain one, because such beats of all nodes would keep
+    // a slow cluster slow.
     const kind = load.stretch < SLOW ? 'urgent' : 'plain'
     broadcaster.answerChallenge(challenge % NUMBERS, this.#answerAt - this.#now, kind)
   }

@@ -115,7 +115,9 @@ export class Hints {
       this.#sendSoon(node, 'lost', write, delayMs, 'lost ')
     }
     const writeUnlessBusy: typeof write = (last, member) => {
-      // If the node itself tells of deaths, a firewall has cut several of its links.
+      // If another death was just reported, many hints may be queued, so this one waits longer. But if the lost node
+      // itself has reported that death, it lives, and a firewall has cut several of its links. Then this hint goes out
+      // now.
       const { at, author } = this.#death
       if (at < diedAt - probeTimeoutMs || author === node) return write(last, member)
       sendLater(LATER_SPEAKERS.listed)
@@ -144,7 +146,8 @@ export class Hints {
    */
   #silent(node: NodeId, since = this.#unansweredSince(node)): void {
     if (this.#ports.isLeftToOthers(node)) return
-    // The hint may wait for its turn. An earlier beat may have been on its way.
+    // The hint may wait in the queue, and is dropped if the node is heard meanwhile. A beat within the first probe
+    // time-out does not count, because it may have been sent before the node fell silent.
     const answeredAt = this.#now + this.#options.probeTimeoutMs
     this.#sendSoon(node, 'silent', ({ accusedAt }, member) => {
       const heardAt = this.#membership.heardAt(member)
@@ -161,7 +164,8 @@ export class Hints {
 
   /** Asks a node that is about to go down. */
   #due(node: NodeId, pauseMs: number): void {
-    // Suspected nodes are probably cut off. A request for them would be in vain, and would block the one after the split.
+    // Only nodes that are not suspected count towards a beat request. Suspected ones are probably cut off, so the
+    // request would not reach them, and it would block the request that is needed when the split heals.
     const isTrusted = this.#membership.get(node)?.life.is === 'up'
     if (isTrusted && areMany(this.#countAsk())) this.#ports.requests.send()
     this.#sendLate(node, pauseMs, false)

@@ -160,7 +160,8 @@ export class Prober {
   /** A neighbour has opened a further connection. If it does not answer on the first one, that one is broken. */
   connectedAgain(peer: NodeId): void {
     const { failures = 0, heardAt = Infinity } = this.#neighbours.get(peer) ?? {}
-    // After a pause of this node, the first connection may have messages that it has not read yet.
+    // If this node was paused, the first connection may hold messages that it has not read yet. So the pause does not
+    // count as silence.
     const silentMs = this.#ports.ticks.arrivalOf(this.#now) - heardAt
     if (failures > 0 || silentMs > this.#longestPeriodMs) this.#replaceConnection(peer)
   }
@@ -375,7 +376,8 @@ export class Prober {
     if (this.#neighbours.get(peer) !== neighbour || neighbour.failures > 0 || neighbour.heardAt >= askedAt)
       return
     if (this.#areMostSilent() || this.#now - dueAt > NORMAL_DELAY_MS) return
-    // The first probe also opens the channel. Its time says something only if other neighbours are known to be fast.
+    // The first probe of a neighbour also opens the channel, which takes extra time. So a late first answer counts only
+    // if this node has no load and another neighbour has answered.
     const hasAnswered = ({ probes }: Neighbour): boolean => probes.counts.roundTripMs !== undefined
     const areOthersFast = this.#ports.load.stretch === 1 && [...this.#neighbours.values()].some(hasAnswered)
     if (!hasAnswered(neighbour) && !areOthersFast) return

@@ -122,7 +122,8 @@ export class Broadcaster {
   get #awaitsIntroduction(): boolean {
     const { clock, broadcastPeriodMs } = this.#options
     if (this.#load.knowsCluster || !this.#load.hasDelays || this.#connected === undefined) return false
-    // The others must not keep entries that have changed since.
+    // Once a beat has gone out over a connection, other nodes may hold entries of this one. Later changes must not
+    // wait, or those nodes would show outdated entries.
     if (this.#beat > this.#connected.beat && this.#writer.pending > 0) return false
     return clock.now() < this.#connected.at + (heartbeatPeriods(this.#options) / 2) * broadcastPeriodMs
   }
@@ -195,7 +196,8 @@ export class Broadcaster {
     const pauseMs = Math.min(probeTimeoutMs, OF_DOWN_PERIOD.step * downPeriodMs)
     const waitMs = this.#floodedAt + pauseMs - clock.now()
     if (this.#hasRareHeartbeats) {
-      // No heartbeat follows soon. Only a beat after the hint tells the neighbours that they need not suspect this node.
+      // With rare heartbeats, no other beat follows soon, and the neighbours need one that comes after the hint. So
+      // within the pause, the answer is delayed and not dropped.
       this.#answer(waitMs > 0 ? waitMs : undefined, 'urgent', false)
     } else if (waitMs <= 0) this.#answer(undefined, 'urgent', isAccused)
   }
@@ -270,7 +272,8 @@ export class Broadcaster {
       this.#owed = undefined
       const isNeedless = this.#awaitsIntroduction && owed.kind === 'plain' && this.#challenges.size === 0
       if (this.#stopped || isNeedless) return false
-      // Under load the writes go first, so that the answer is short.
+      // Under load, a full link may drop a long beat. So pending writes go out first, and the answer follows in a short
+      // beat of its own.
       if (this.#load.stretch >= SLOW && !this.#isNew) this.flush()
       const answers = [...this.#challenges]
       this.#challenges.clear()
@@ -330,7 +333,8 @@ export class Broadcaster {
     this.#schedule.flushed(now)
     this.#heartbeats.restart(now)
     void this.#publish(this.#takeFrame(), kind, answers)
-    // An introduction takes every path, and so does a single write while many nodes start. Their later syncs find what is still missing.
+    // While nodes join, a beat may have taken every path: an introduction does, and so does a single write. It then
+    // needs no early heartbeats after it, because the syncs of the joining nodes find what they have missed.
     const isJoining = this.#isNew || this.#load.areManyStarting
     this.#isNew = false
     if (!isJoining || !this.#heartbeats.isSparing || this.#floodedAt < now) return
@@ -343,7 +347,8 @@ export class Broadcaster {
     this.#beat++
     this.#carriers = []
     const now = this.#options.clock.now()
-    // The cluster may be large and busy. The introduction will repeat this beat, so no early heartbeats need to.
+    // The first sync is slow, so the cluster may be large and busy. This beat gets no early heartbeats after it,
+    // because the introduction will repeat it.
     if (now >= this.#firstSyncDueAt) this.#heartbeats.rest(now)
     const reach = kind === 'plain' ? this.#reachFor(frame) : 'some'
     if (reach === 'some') this.#floodedAt = now

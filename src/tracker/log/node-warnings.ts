@@ -127,9 +127,12 @@ export function warnOfProblems(
   }
 }
 
-/** The log has said that the node is down, and why. Nothing is wrong with the options or the firewall. */
+/**
+ * Whether a dial has failed because its node is known to be dead. That needs no warning: the log has already said that
+ * the node is down, and the advice about options and firewalls would be wrong.
+ */
 function isDialOfDeadNode(node: NodeInfo | undefined, { code, message }: RollcallError): boolean {
-  // Its successor answers at its address before it is up.
+  // A process that has restarted with a new id answers at the address of the dead node, even before it is up here.
   const isExpected =
     code === 'ROLLCALL_PEER_UNREACHABLE' || message.includes('a node with another id answers')
   const reason = isExpected ? node?.reason : undefined

@@ -28,7 +28,8 @@ export function logTracker(tracker: Tracker, logger: Logger): void {
   }
   tracker.on('node_up', ({ node }) => tell(node, 'is up'))
   tracker.on('node_down', ({ node, reason }) => tell(node, `is down: ${reason}`))
-  // A listener of `error` itself would hide the error from a program that does not listen for it.
+  // An `error` event without a listener is thrown. `errorMonitor` lets the log see the error without counting as a
+  // listener, so a program that does not listen still gets the exception.
   const emitter = tracker as unknown as EventEmitter
   emitter.on(errorMonitor, ({ message }: Error) => writeLine(logger, 'error', message))
   tracker.once('close', () => {

@@ -236,7 +236,8 @@ export class Members {
   async #dial(node: NodeId, mode: DialMode, purpose: Purpose): Promise<boolean> {
     const member = this.#known.membership.get(node)
     if (member === undefined) return false
-    // A dial would reach this node itself.
+    // If the node has the addresses that this one has now, a dial would reach this node itself. So it counts as
+    // replaced without a dial.
     const found = await (this.#conflicts.isAtOurPlace(node)
       ? ('replaced' as const)
       : this.#dials.dial(member, mode))

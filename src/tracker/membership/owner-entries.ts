@@ -123,7 +123,8 @@ export class OwnerEntries {
     let result = this.#members.receiveSign(owner, sign)
     if (result === 'full' && this.#known.acquaintances.hasMet(owner) && this.#members.dropStranger())
       result = this.#members.receiveSign(owner, sign)
-    // Otherwise owners that are gone would count against the neighbour for ever.
+    // A neighbour may tell of only so many unknown nodes. An owner that has not become a member, for example because it
+    // has left, is taken off that count, or it would stay in it for ever.
     if (result !== 'accepted' && this.#known.membership.get(owner) === undefined)
       this.#known.acquaintances.forget(owner)
     if (result === 'full')
@@ -170,7 +171,8 @@ export class OwnerEntries {
     if (received.kind === 'refused' || received.kind === 'postponed')
       membership.noteVersion(owner, head.incarnation, head.version)
     if (received.kind === 'refused') this.refuse(owner, owner, received.bytes, received.why)
-    // A wrong delta proves nothing against a neighbour: the owner may have signed two histories.
+    // The entries do not match the signed digest. A neighbour is blamed only for a snapshot. A delta that it passes on
+    // may be right and still not fit, if the owner has signed two different histories.
     if (received.kind === 'mismatch' && (author === owner || ('from' in frame && frame.from === 0)))
       this.#reject(author, 'ROLLCALL_FRAME_INVALID', `${owner} did not sign these entries`)
     if (received.kind === 'gap') this.#gaps++
@@ -196,7 +198,10 @@ export class OwnerEntries {
     this.#suspectIfRefused(owner)
   }
 
-  /** A refused owner may have been down, or suspected for another reason that has ended. */
+  /**
+   * Suspects each owner whose entries were refused. That may have had no effect at the refusal, if the owner was down
+   * then, or suspected for another reason that has ended since.
+   */
   suspectRefused(): void {
     for (const owner of this.#known.refusals.owners()) this.#suspectIfRefused(owner)
   }

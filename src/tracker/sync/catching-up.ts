@@ -83,11 +83,16 @@ export class CatchingUp {
       known.membership.get(node)?.life.is === 'joining' && !known.isRefused(node)
     if (this.#firstNodes === undefined && this.#mayLearnMore) return false
     this.#firstNodes ??= [...known.membership.all()].map(({ node }) => node).filter(isHidden)
-    // Not `some`, so that all waits for a sign of life run side by side.
+    // `#isProbablyDead` starts the wait for a node when it is first asked. `some` would stop at the first hidden node,
+    // so the waits would run one after the other.
     return this.#firstNodes.filter((node) => isHidden(node) && !this.#isProbablyDead(node)).length === 0
   }
 
-  /** A node whose entries have arrived stays hidden if nobody has heard it lately. Only the word of a paused peer is doubted. */
+  /**
+   * Whether to stop waiting for a node whose entries have arrived, but which stays hidden because nobody has heard it
+   * lately. If the peer that said so was paused, its ages may be outdated, so the node gets `MAX_WAIT_MS` for a sign of
+   * life.
+   */
   #isProbablyDead(node: NodeId): boolean {
     const { known, syncer } = this.#parts
     if (known.isBehind(node)) return false
@@ -214,7 +219,8 @@ export class CatchingUp {
   }
 
   async #until(isDone: () => boolean): Promise<void> {
-    // So the writes of one turn make one message.
+    // `isDone` may send the pending writes. It is first called after a microtask, so that all writes of this turn go
+    // out in one message.
     await Promise.resolve()
     if (this.#isClosed || isDone()) return
     const { clock } = this.#options

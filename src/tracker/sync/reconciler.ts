@@ -217,7 +217,8 @@ export class Reconciler {
     const { holdings, refusals, refetches } = this.#known
     if (refusals.pausedUntil(owner, peer) > this.#now) return undefined
     if (!holdings.isPartial(owner)) return held
-    // Of another peer than the owner, a partial copy can check only a snapshot.
+    // This node holds only a part of the owner's entries, so it cannot check a delta against the digest. It takes
+    // deltas only from the owner itself, and asks any other peer for a snapshot.
     const needsRelay = held !== undefined && this.#known.isBehind(owner) && !this.#isNeighbour(owner)
     if ((needsRelay || holdings.wanted.has(owner)) && refetches.pausedUntil(owner, peer) <= this.#now) {
       refetches.add(owner, holdings.sizeOf(owner), peer)

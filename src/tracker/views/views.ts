@@ -93,7 +93,8 @@ export class Views {
         ),
     })
     const [own, results] = await Promise.all([this.#ownView(), search.run(transport.neighbours())])
-    // The same size and the same form as the views of others.
+    // The own view is encoded and decoded too, so that it is cut to the same size and has the same form as those of
+    // other nodes.
     const { view } = decodeView(encodeView({ view: own, wallMs: 0, heldMs: 0 }, maxBytes))
     const others = [...results.values()].filter((result) => typeof result !== 'string').sort(byName)
     return {

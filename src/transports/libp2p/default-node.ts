@@ -70,7 +70,8 @@ export async function defaultNodeSettings(
   const privateKey = key as NonNullable<Libp2pOptions['privateKey']>
   const self = peerIdFromPrivateKey(privateKey).toString()
   const isRefused = (peer: string): boolean => {
-    // A node that dials itself must find that out.
+    // The own id passes even if `allow` does not list it. A node whose `join` has its own address must complete that
+    // handshake to learn that the seed is itself.
     if (access.isAllowed(peer) || peer === self) return false
     reports.refused(peer, 'the option allow does not list this peer')
     return true

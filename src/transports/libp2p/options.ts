@@ -242,7 +242,10 @@ function parseJoin(join: NonNullable<MeshOptions['join']>): readonly JoinEntry[]
   })
 }
 
-/** Workers with one advertised port would all tell the address of the first of them. */
+/**
+ * Parses `listen`, and checks that `advertise` has the same range of ports. If workers listened on a range but
+ * advertised one port, all of them would give the address of the first worker.
+ */
 function parseListen(
   listen: string | readonly string[],
   advertise: string | readonly string[] = [],

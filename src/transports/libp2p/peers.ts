@@ -171,7 +171,8 @@ export class Peers {
   }
 
   learn(peer: NodeId, addresses: readonly string[], source?: NodeId, waitMs?: number): void {
-    // The failed dials of a dead node were no news. If they go on now that it is back, they are.
+    // The peer was found dead, and is known to be back. Its reports are cleared, so that dials which still fail are
+    // reported as a new problem.
     if (this.#book.absenceOf(peer) !== undefined) this.#reports.clear(peer)
     this.#book.learn(peer, addresses, source)
     this.mesh.scheduler.learn(peer, waitMs)
@@ -271,7 +272,7 @@ export class Peers {
     if (missing === 'not-member' || missing === 'other-version') {
       const clusters = this.neighbours.otherClusters(peer)
       if (clusters.length > 0) this.#otherClusterFound(peer, clusters)
-      // Another version was reported when the peer identified itself.
+      // A peer that runs another version of rollcall is not reported here. That was done when it identified itself.
       else if (missing === 'not-member' && isMeantToJoin) {
         this.#reports.notMember(
           this.mesh.nameOf(peer),

@@ -114,7 +114,8 @@ export class ProblemReports {
 
   /** The libp2p node refused a connection or a message. */
   refused(where: string, reason: string, code: RollcallErrorCode = 'ROLLCALL_PEER_REFUSED'): void {
-    // The same reason may come with other numbers. Without the port, because every inbound connection has another one.
+    // To recognize a repeat, the port is left out of the place, because each inbound connection has another one. So are
+    // the numbers in the reason, such as a size.
     this.report(where.replace(/\/tcp\/\d+.*$/, ''), reason.replaceAll(/\d+/g, ''), code, reason)
   }
 

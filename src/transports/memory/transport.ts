@@ -23,7 +23,7 @@ import { Forwarders } from './forwarders.ts'
 import type { DialOutcome, Host, Listener, MemoryNetwork } from './network.ts'
 
 const SCHEME = '/memory/'
-/** The longest one on a link without faults. */
+/** The longest round trip on a link without faults, ms. */
 const ROUND_TRIP_MS = 10
 
 export interface MemoryTransportOptions {
@@ -356,14 +356,15 @@ export class MemoryTransport implements Transport {
     const peer = end.remote.id
     const ends = this.#peers.get(peer)
     if (ends !== undefined) {
-      // The peer has given these up. Otherwise it would not have connected again.
+      // The peer has connected again, so it has given up its broken connections. They are closed here too.
       for (const old of this.#endsAt(peer, end.remote.address)) if (!old.isIntact) old.sever()
       ends.push(end)
       if (!end.isOutbound) this.#events?.connectedAgain?.(peer)
       return
     }
     this.#peers.set(peer, [end])
-    // A peer that was forgotten during its dial has left. Nothing would make this node forget it again.
+    // An unknown peer is learned from its connection, unless a dial of it still runs. Then it was forgotten during that
+    // dial because it has left, and nothing would make this node forget it a second time.
     if (!this.#known.has(peer) && !this.#redials.has(peer)) this.learn(peer, [end.remote.address])
     const targets = this.#targetsOf(end)
     for (const { where } of targets) this.#met.add(where)
@@ -393,7 +394,8 @@ export class MemoryTransport implements Transport {
     spend(this.#clock, CPU_MS.gossip)
     const mustForward = this.#events?.gossip(gossip.author, end.remote.id, gossip.payload) ?? false
     const few = this.#forAll === gossip.payload ? undefined : this.#forwarders?.mesh
-    // The other neighbours already have a message that the link repeated.
+    // A faulty link can deliver a message twice. The repeat is not forwarded, because the other neighbours have the
+    // message already.
     if (mustForward && isNew) this.#send(gossip, few ?? this.#ends(), end.remote.id)
   }
 
@@ -434,7 +436,8 @@ export class MemoryTransport implements Transport {
     if (isConnected()) return { outcome: 'settled' }
     if (outcome === 'met' || outcome === 'connected') return { outcome: 'later' }
     const isSlow = outcome === 'unknown' && this.#dialler.wasAccepted(this.#known.get(where) ?? [])
-    // If the node at a seed address is known, only the node is reported.
+    // A failed seed is not reported if its address is that of a known node, because the dials of that node are reported
+    // already.
     const isNews = kind === 'peer' ? outcome === 'unknown' : ![...this.#known.values()].flat().includes(where)
     if (target.failures === 0 && target.isPurged !== true && isNews) {
       const message = `cannot connect to ${where}: ${outcome === 'unknown' ? 'no answer' : 'the dial was refused'}`

@@ -88,12 +88,14 @@ export class Blame implements CallListener {
     const { safeRollouts, outlierErrors } = this.#rules
     const finding = this.#findingOf(window)
     finding.last = { result, matching }
-    // Only with the option can the calls have moved to another version.
+    // A new streak has begun. Only with `safeRollouts` can calls have moved to another version and left the time-outs
+    // to end last, so only then are overtakers counted.
     if (safeRollouts && finding.streakStart !== window.streakStart) {
       finding.streakStart = window.streakStart
       finding.overtakers = countOvertakers(calls, window.streakStart)
     }
-    // Users leave some long polls early, while the others are still to be answered. Until then, it looks as if all fail.
+    // Users leave some long polls early, while the other polls still wait for their answers. For that time, all results
+    // are failures. So nothing is judged while the instance has open calls.
     if (kind === 'abandoned' && this.#counted.pendingOf(result.instance) > 0) return
     const { overtakers } = finding
     const comparison = new VersionComparison(
@@ -106,10 +108,12 @@ export class Blame implements CallListener {
       return
     }
     const { proof } = comparison
-    // A proof outlasts the better version, which a rollout stops.
+    // A verdict `proven` stays even if there is no proof any more, because a rollout stops the older version with which
+    // this one was compared.
     if (proof !== undefined) finding.verdict = 'proven'
     else if (finding.verdict === 'excused' || comparison.isShared) finding.verdict = undefined
-    // If lower versions get calls when this one fails, a proof will come. If not, a suspicion is all there will be.
+    // If calls move to lower versions when this one fails, their results will prove its fault, so a mere suspicion is
+    // not logged. If calls cannot move, or this version has never succeeded, it is.
     const canProve = safeRollouts && outlierErrors < Infinity
     const failing = proof ?? (canProve && calls.hasSucceeded ? undefined : comparison.suspicion)
     if (failing === undefined) return
@@ -135,7 +139,10 @@ export class Blame implements CallListener {
     }
   }
 
-  /** A verdict stands if the other nodes give enough reason for it. */
+  /**
+   * The failures at a suspected node were taken out of the windows. A verdict carries over to a new window only if the
+   * failures at the other nodes still justify it.
+   */
   recounted({ windows }: VersionCalls, before: FailureWindows): void {
     for (const kind of FAILURES) {
       const [was, left] = [before[kind], windows[kind]]
@@ -182,7 +189,11 @@ export class Blame implements CallListener {
     return kind === 'error' && !mayBePolls && failsAll(window.streak - overtakers, instances)
   }
 
-  /** A warning cannot be taken back. So it waits for a response, or for another sign of life since a streak began. */
+  /**
+   * Whether the calls may fail only because the process of the instance hangs: they get no response, and its node has
+   * not been heard since the streak began. A warning about the version cannot be taken back, so it waits until that is
+   * clear.
+   */
   #mayBeFrozen(result: Result, { streakStart, streak }: FailureWindow): boolean {
     const silentMs = this.#silenceOf(ownerOf(result.instance))
     return isUnanswered(result) && streak >= MIN_FAILURES && silentMs > result.at - streakStart.at

@@ -104,7 +104,8 @@ export class Doctor {
 
   #defaultTimeoutMs(): number {
     const { periods } = this.#views
-    // A request gets half of the time of its survey.
+    // Two surveys and the pause between them must fit. A single request gets half of the time of its survey, so each
+    // survey needs two probe time-outs.
     const forPeriods = pauseMsOf(periods) + 4 * periods.probeTimeoutMs + 2 * MIN_SURVEY_MS
     const forNodes = TIMEOUT_PER_NODE_MS * this.#tracker.nodes().length
     return Math.min(MAX_TIMEOUT_MS, Math.max(DEFAULT_TIMEOUT_MS, forPeriods, forNodes))

@@ -99,7 +99,8 @@ export function recordsOf(item: Step | Note, selection: Selection): LazyRecord[]
     case 'degraded':
     case 'restored':
       return hasGeneral ? [() => recordOfDegraded(item)] : []
-    // Only `why` needs them. A verdict or a change of the same moment tells the cause.
+    // These steps are kept only so that `why` can rebuild a past state. The history leaves them out, because a verdict
+    // or a change of the same moment already tells what happened.
     case 'suspicion':
     case 'host':
     case 'stale':

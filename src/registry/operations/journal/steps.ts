@@ -99,13 +99,17 @@ export function sizeOfChanges({ changes, reasons }: core.ServicesStep, maxBytes:
     if (bytes > maxBytes) break
     if (change.kind === 'changed') bytes += entrySizeOf(change.previous)
     else if (change.kind === 'down') bytes += entrySizeOf(change.entry)
-    // No change tells when a rejected entry goes.
+    // The removal of a rejected entry causes no change in which it could count. So it counts here, in the step that
+    // rejects it.
     else if (change.kind === 'rejected') bytes += entrySizeOf(change.entry) + change.fault.length
   }
   return bytes
 }
 
-/** The same for a step of the stale instances. The step in which their node fell silent may be dropped long before. */
+/**
+ * The same for a step of the stale instances. Its entries count again here, because the step in which their node fell
+ * silent may be dropped long before this one.
+ */
 export function sizeOfStale({ hidden, lostAbilities, replaced }: StaleStep, maxBytes: number): number {
   let bytes = 2 * STEP_BYTES + lostAbilities.size * LOSS_BYTES
   for (const before of hidden.values()) bytes += (before?.entries.length ?? 0) * CHANGE_BYTES

@@ -100,7 +100,8 @@ export class LeverDesk implements Levers {
       const message = `This node has ${MAX_LEVERS} levers, which is the limit: release one first`
       throw new RollcallError('ROLLCALL_LIMIT_EXCEEDED', message)
     }
-    // The later of two levers wins, so no two of them have the same time.
+    // Of two levers that conflict, the later one wins. So two levers that are pulled in the same millisecond get
+    // different times.
     this.#lastAt = Math.max(this.#lastAt + 1, this.#parts.clock.wallNow())
     const order = { id: this.#newId(), spec, by, at: this.#lastAt }
     if (isShared) this.#own.publish(order)
@@ -170,7 +171,10 @@ export class LeverDesk implements Levers {
     )
   }
 
-  /** Other transports have ids of any form. */
+  /**
+   * Warns of items of `administrators` that are no node ids, such as names. That can be told only with libp2p, because
+   * the ids of other transports may have any form.
+   */
   #warnOfNames(): void {
     const { tracker, log } = this.#parts
     if (!isLibp2pId(tracker.id)) return

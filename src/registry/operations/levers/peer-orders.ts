@@ -133,7 +133,8 @@ export class PeerOrders {
       const fault = this.#take(entry, by, delayMs, taken < MAX_LEVERS)
       if (isNew && isTaken(entry)) taken++
       if (fault === undefined) continue
-      // Its author writes it again and again.
+      // The author rewrites its entry for as long as the lever lasts. The id is barred, so that an invalid order is
+      // reported only once.
       book.bar(entry.key)
       this.#reject(entry, 'ROLLCALL_LEVER_INVALID', fault)
     }
@@ -141,7 +142,8 @@ export class PeerOrders {
     // New orders first, so that no lookup falls between a lever and its successor.
     for (const id of book.idsOf(node)) {
       if (present.has(id)) continue
-      // A restart loses the orders, and this node may have missed the crash.
+      // The order is gone. Within the same incarnation, its author has released it. Otherwise the author has restarted
+      // and lost its orders, and this node may never have seen it go down.
       const reason = book.incarnationOf(id) === info.incarnation ? 'released' : 'abandoned'
       this.#challenges.afterwards(node, () => this.#end(node, id, reason))
     }
@@ -159,7 +161,8 @@ export class PeerOrders {
       if (known?.scope === 'cluster') book.end(id, 'released', by)
       return undefined
     }
-    // The author wrote the number before it was last heard.
+    // The entry says how much time was left when its author wrote it. That was before the author was last heard, so at
+    // least this silence has passed since.
     const leftMs = read.leftMs - tracker.silenceOf(node)
     const { spec, at } = read
     const endsAt = clock.now() + leftMs
@@ -219,5 +222,5 @@ export class PeerOrders {
 
 const isOrder = ({ topic }: Entry<Json>): boolean => topic === LEVER_TOPIC
 
-/** Two administrators may choose the same id. */
+/** The key includes the node, because two administrators may choose the same id for their levers. */
 const keyOf = (node: NodeId, id: string): string => `${id} ${node}`

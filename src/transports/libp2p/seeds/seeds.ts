@@ -148,7 +148,8 @@ export class Seeds {
 
   states(): readonly SeedState[] {
     return this.all.map(({ address, places, peers, isOwn = false, isSilent, failures, lastFailure }) => {
-      // A name, a function or a load balancer that leads to this node should lead to others too.
+      // Only a literal address of this node counts as its own. A name, a function or a load balancer should lead to
+      // other nodes too, so it counts as a failure if it leads only here.
       const isAddressOfThisNode = isOwn && isLiteral(address) && places.some(({ own }) => own === 'listening')
       const why = isOwn ? 'it leads only to this node' : lastFailure
       const isPending = failures === 0 && ![...peers.values()].some((peer) => this.#node.isNeighbour(peer))
@@ -235,7 +236,8 @@ export class Seeds {
 
   #isLookedUp(): boolean {
     if (this.all.some(({ attempts, failures }) => attempts + failures === 0)) return false
-    // A lookup that fails does not show that nobody is there. But one name among several may have no address yet.
+    // If all lookups have failed, nodes that refuse this one may be hidden behind them. One successful lookup is
+    // enough, because one name among several may have no address yet.
     return this.all.length === 0 || this.all.some(({ found }) => found !== undefined)
   }
 
@@ -294,7 +296,8 @@ export class Seeds {
     const hasRestarted = answers.some(isRestart)
 
     if (hasNode) {
-      // Nobody else ends the failures of a seed that leads to a node which was a neighbour before.
+      // The failures of a seed usually end when its node becomes a neighbour. If that node was a neighbour already, no
+      // such event comes, so they end here.
       const works = found.some((peer) => this.#node.isNeighbour(peer) || goal.isMetBy(peer))
       if (works && fault === undefined) this.#node.clearProblems(entry.text)
       return { outcome: isFixed(entry) ? 'settled' : 'again', failure, endsFailures: works || hasRestarted }

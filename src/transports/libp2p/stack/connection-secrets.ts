@@ -28,7 +28,10 @@ export class ConnectionSecrets {
     return [...this.#admitted].flatMap(([connection, peer]) => (this.#isAccepted(connection) ? [] : peer))
   }
 
-  /** A raw connection has no event for its end. */
+  /**
+   * Drops the connections that have closed. They must be searched for, because a raw connection has no event for its
+   * end.
+   */
   forgetClosed(): void {
     for (const connection of this.#admitted.keys())
       if (connection.timeline.close !== undefined) this.#admitted.delete(connection)

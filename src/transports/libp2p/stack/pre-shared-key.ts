@@ -22,7 +22,10 @@ const MAX_START_BYTES = 128
 
 const MAX_SILENT_ADDRESSES = 256
 
-/** Says nothing about the secret. A proxy does this while nothing listens behind it, and so does a process that ends. */
+/**
+ * A connection that closes without any data does not show another secret. A proxy closes so while nothing listens
+ * behind it, and so does a process that ends.
+ */
 const CLOSED_WITHOUT_DATA = 'it closed the connection without any data'
 const NOT_ROLLCALL = 'the peer speaks another protocol, so it is not a rollcall node'
 
@@ -187,7 +190,8 @@ const acceptPlain =
     try {
       const { start, source } = await peek(connection)
       if (!isNonce(start)) return { ...connection, source }
-      // The plain greeting is the peer's evidence that this node has no secret.
+      // The peer has a secret, and this node has none. It gets the unencrypted greeting before the close, so that it
+      // can report that reason too.
       await connection.sink(once(HELLO))
       throw refuse(connection, SECRET_FAILURES.probablyMissingHere, onMismatch)
     } finally {
@@ -223,7 +227,8 @@ const protectInbound =
         onChoice(result.index)
         return result.connection
       }
-      // A peer that left after its random bytes has not shown its secret.
+      // The peer has closed the connection before it sent any encrypted data. Its secret is unknown then, so it counts
+      // as silent and not as a mismatch.
       if (result === 'ended' && (start.length === 0 || isNonce(start))) throw new SilentPeerError()
     } finally {
       timer.cancel()
