@@ -17,7 +17,7 @@ import { OTHER, type ServiceLabels } from './service-labels.ts'
 import type { MetricName } from './definitions.ts'
 
 /** The value of one time series. */
-interface Sample {
+export interface Sample {
   readonly labels: Readonly<Record<string, string>>
   readonly value: number
 }

@@ -1,9 +1,11 @@
 import { metrics } from '@opentelemetry/api'
 import type { BatchObservableCallback, Meter, Observable } from '@opentelemetry/api'
 import { RollcallError } from '../base/errors.ts'
+import { queueMicrotask } from '../base/timers.ts'
 import { METRICS, type MetricKind, type MetricName } from '../metrics/definitions.ts'
 import { resolveNaming, type NamingOptions } from '../metrics/naming.ts'
 import { startReading } from '../metrics/reading.ts'
+import type { Sample, Samples } from '../metrics/samples.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import { argumentError, checkOptions, hasMethods } from '../base/validation.ts'
@@ -17,7 +19,7 @@ export interface ObserveOptions extends NamingOptions {
 
 /** The metrics of one registry, given to OpenTelemetry. */
 export interface MetricsObservation {
-  /** Stops observing and counting. Idempotent. Also happens when the registry closes. */
+  /** Stops counting. The next collection is the last, and sets all gauges to 0. Idempotent. Also happens when the registry closes. */
   stop(): void
 }
 
@@ -27,6 +29,9 @@ export interface MetricsObservation {
  *
  * Counters have no `_total` in their names, because the exporters for Prometheus add it. Only prom-client gets the metrics
  * of a proxy. It alone gets exemplars too, because the observable instruments of OpenTelemetry cannot have them.
+ *
+ * The SDK cannot forget a series. So the gauges of a service that has lost its label stay at 0, and still count towards the
+ * cardinality limit of the SDK. Its default of 2,000 series is enough for about 500 names of services in the life of a process.
  *
  * Throws `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_CLOSED` if the registry is closed, or `ROLLCALL_PACKAGE_MISMATCH` if the API is too old.
  */
@@ -44,22 +49,39 @@ export function observeMetrics(source: Registry | Tracker, options: ObserveOptio
   const reading = startReading(source, maxServices)
   const { tracker, names } = reading
   const instruments = new Map(names.map((name) => [name, createInstrument(meter, prefix, name)]))
-  const observe: BatchObservableCallback = (result) => {
-    const samples = reading.read()
-    for (const [name, instrument] of instruments) {
-      for (const { labels, value } of samples[name] ?? []) result.observe(instrument, value, labels)
-    }
-  }
   const observables = [...instruments.values()]
+  let isStopped = false
+  let previous: Partial<Samples> = {}
+  const observe: BatchObservableCallback = (result) => {
+    const samples = isStopped ? {} : reading.read()
+    for (const [name, instrument] of instruments) {
+      const current = samples[name] ?? []
+      const ended = METRICS[name].type === 'gauge' ? zerosForEnded(previous[name] ?? [], current) : []
+      for (const { labels, value } of [...current, ...ended]) result.observe(instrument, value, labels)
+    }
+    previous = samples
+    // The SDK is in a loop over its callbacks, and would skip the next one if this one were removed at once.
+    if (isStopped) queueMicrotask(() => meter.removeBatchObservableCallback(observe, observables))
+  }
   meter.addBatchObservableCallback(observe, observables)
 
   const stop = (): void => {
     tracker.off('close', stop)
     reading.stop()
-    meter.removeBatchObservableCallback(observe, observables)
+    isStopped = true
   }
   tracker.once('close', stop)
   return { stop }
+}
+
+/**
+ * A 0 for each series that has ended since the previous collection. With cumulative export, the SDK repeats the last value
+ * of a series for ever. So the alert about a service that has lost its label would never end.
+ */
+function zerosForEnded(previous: readonly Sample[], current: readonly Sample[]): Sample[] {
+  const keyOf = ({ labels }: Sample): string => JSON.stringify(labels)
+  const living = new Set(current.map(keyOf))
+  return previous.filter((sample) => !living.has(keyOf(sample))).map(({ labels }) => ({ labels, value: 0 }))
 }
 
 function globalMeter(): Meter {
