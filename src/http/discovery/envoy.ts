@@ -10,7 +10,8 @@ export const ENVOY_TYPE = 'type.googleapis.com/envoy.config.endpoint.v3.ClusterL
  */
 export function envoyAssignment(clusterName: string, instances: readonly Instance[]): unknown {
   const servers = serversOf(instances, ({ host }) => isIP(host) !== 0)
-  const zones = groupBy(servers, ({ instance }) => instance.zone ?? '')
+  const byAddress = groupBy(servers, ({ endpoint }) => endpoint.authority)
+  const zones = groupBy([...byAddress.values()].map(merge), ({ instance }) => instance.zone ?? '')
   return {
     '@type': ENVOY_TYPE,
     cluster_name: clusterName,
@@ -23,8 +24,21 @@ export function envoyAssignment(clusterName: string, instances: readonly Instanc
   }
 }
 
-const lbEndpointOf = ({ instance: { state }, endpoint: { host, port }, weight }: Server): unknown => ({
+/**
+ * Envoy keeps only the first endpoint of a repeated address, also across zones. So instances with one address, such as
+ * workers on a shared port, become one endpoint. It has the best health among them, and the weight of all with that health.
+ */
+function merge(servers: readonly Server[]): Server {
+  const byHealth = groupBy(servers, ({ instance }) => healthOf(instance))
+  const best = byHealth.get('HEALTHY') ?? byHealth.get('DRAINING') ?? servers
+  return best.reduce((merged, { weight }) => ({ ...merged, weight: merged.weight + weight }))
+}
+
+const healthOf = ({ state }: Instance): string =>
+  state === 'ready' ? 'HEALTHY' : state === 'draining' ? 'DRAINING' : 'UNHEALTHY'
+
+const lbEndpointOf = ({ instance, endpoint: { host, port }, weight }: Server): unknown => ({
   endpoint: { address: { socket_address: { address: host, port_value: port } } },
-  health_status: state === 'ready' ? 'HEALTHY' : state === 'draining' ? 'DRAINING' : 'UNHEALTHY',
+  health_status: healthOf(instance),
   load_balancing_weight: weight,
 })

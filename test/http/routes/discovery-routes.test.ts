@@ -125,6 +125,26 @@ test('the weight of a zone is the sum of its endpoints, so each keeps its share'
     })
   }))
 
+test.each<[string, Partial<ServiceSpec>[], string]>([
+  ['their weights add up', [{ weight: 2 }, { weight: 3 }], 'HEALTHY 5'],
+  ['only the ready ones count', [{ state: 'draining' }, { weight: 2 }, { state: 'unready' }], 'HEALTHY 2'],
+  ['it drains if none is ready', [{ state: 'unready' }, { state: 'draining', weight: 3 }], 'DRAINING 3'],
+  ['it is unhealthy if all are', [{ state: 'unready' }, { state: 'starting' }], 'UNHEALTHY 2'],
+  ['zones do not split it', [{ zone: 'north' }, { zone: 'south' }], 'HEALTHY 2'],
+  ['neither do paths', [{ address: 'http://10.0.0.1/a' }, {}], 'HEALTHY 2'],
+])('Envoy gets one endpoint for the workers on a shared port: %s', (_, workers, expected) =>
+  withHandler(async ({ send, registry }) => {
+    for (const worker of workers) register(registry, '10.0.0.1:80', worker)
+    register(registry, '10.0.0.1:81', { weight: 7 })
+    const { json } = await send(ENVOY, { body: { resource_names: ['Billing?state=any'] } })
+    type Zone = { lb_endpoints: { health_status: string; load_balancing_weight: number }[] }
+    const endpoints = (json as { resources: { endpoints: Zone[] }[] }).resources
+      .flatMap(({ endpoints: zones }) => zones.flatMap((zone) => zone.lb_endpoints))
+      .map((endpoint) => `${endpoint.health_status} ${endpoint.load_balancing_weight}`)
+    expect(endpoints.sort()).toEqual([expected, 'HEALTHY 7'].sort())
+  }),
+)
+
 test('Envoy may describe itself with up to 1 MiB', () =>
   withHandler(async ({ send }) => {
     const statusFor = async (bytes: number) =>
