@@ -185,8 +185,8 @@ export class Engine {
     path: string,
     signal: AbortSignal,
   ): Promise<{ readonly response: http.IncomingMessage; readonly deadline: Timer }> {
-    const { isTls, options } = this.#address
-    const request = (isTls ? https : http).get({ ...options, path, signal, agent: false })
+    const { isTls, prefix, options } = this.#address
+    const request = (isTls ? https : http).get({ ...options, path: prefix + path, signal, agent: false })
     const giveUp = (): void => void request.destroy(new Error(`no answer within ${this.#timeoutMs} ms`))
     const deadline = setDeadline(backgroundClock, giveUp, this.#timeoutMs)
     // Later errors end the response too.

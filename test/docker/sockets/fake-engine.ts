@@ -11,6 +11,8 @@ export class FakeEngine {
   readonly requests: string[] = []
   /** The newest version of its API. */
   version: string | undefined = '1.41'
+  /** The path under which it serves the API, as behind a reverse proxy. */
+  prefix = ''
   /** The status with which a request for this path fails, if it does. */
   refusalOf: (path: string) => number | undefined = () => undefined
   /** Ids of the containers whose inspection fails. */
@@ -56,7 +58,10 @@ export class FakeEngine {
   #answer({ method, url = '' }: IncomingMessage, response: ServerResponse): void {
     const [whole = ''] = url.split('?')
     this.requests.push(`${method} ${whole}`)
-    const [path, refusal] = [whole.replace(/^\/v[\d.]+/, ''), this.refusalOf(whole)]
+    const [path, refusal] = [
+      whole.slice(this.prefix.length).replace(/^\/v[\d.]+/, ''),
+      whole.startsWith(this.prefix) ? this.refusalOf(whole) : 404,
+    ]
     const send = (body: unknown): void =>
       void response.writeHead(body === undefined ? 404 : 200).end(JSON.stringify(body))
     if (refusal !== undefined) response.writeHead(refusal).end()

@@ -409,14 +409,25 @@ describe('the address of the engine', () => {
     [{ DOCKER_HOST: 'engine:1234' }, { host: 'engine', port: 1234 }],
     [
       { DOCKER_HOST: 'tcp://engine', DOCKER_TLS: '1', DOCKER_CERT_PATH: '/nowhere' },
-      { host: 'engine', port: 2376, rejectUnauthorized: false },
+      { host: 'engine', port: 2375, rejectUnauthorized: false },
     ],
+    [
+      { DOCKER_TLS: '1', DOCKER_CERT_PATH: '/nowhere' },
+      { host: 'localhost', port: 2376, rejectUnauthorized: false },
+    ],
+    [{ DOCKER_HOST: ' tcp://engine:/ ' }, { host: 'engine', port: 2375 }],
+    [{ DOCKER_HOST: 'unix://' }, { socketPath: '/var/run/docker.sock' }],
+    [{ DOCKER_HOST: 'npipe://' }, { socketPath: '//./pipe/docker_engine' }],
   ])('%j is %j', (env, options) => {
     expect(readEngineAddress({ env }).options).toEqual(options)
   })
 
   test.each([
     [{ engine: 'ssh://me@host' }, 'ROLLCALL_INVALID_ADDRESS'],
+    [{ engine: '/run/podman.sock' }, 'ROLLCALL_INVALID_ADDRESS'],
+    [{ engine: 'run/podman.sock' }, 'ROLLCALL_INVALID_ADDRESS'],
+    [{ engine: 'tcp://h/docker?a=1' }, 'ROLLCALL_INVALID_ADDRESS'],
+    [{ engine: 'tcp://h:65536' }, 'ROLLCALL_INVALID_ADDRESS'],
     [
       { engine: 'tcp://h', env: { DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: '/nowhere' } },
       'ROLLCALL_CONFIG_FILE',
@@ -428,6 +439,21 @@ describe('the address of the engine', () => {
     expect(() => createRegistrar(registry, options as never)).toThrow(
       expect.objectContaining({ code }) as Error,
     )
+  })
+
+  test.each([
+    ['/', ''],
+    ['/engines/a/', '/engines/a'],
+    ['//a b/../c d', '/c%20d'],
+  ])('with the path %s, each request begins with "%s"', async (path, prefix) => {
+    const engine = new FakeEngine()
+    engine.prefix = prefix
+    engine.set(containerWith(WEB, { Id: 'c1' }))
+    const DOCKER_HOST = (await engine.listen()) + path
+    await follow(await openRegistry(), { env: { DOCKER_HOST } })
+      .states()
+      .toEqual(['c1 ready'])
+    expect(engine.requests.slice(0, 2)).toEqual([`GET ${prefix}/_ping`, `GET ${prefix}/v1.41/info`])
   })
 
   test('an engine that is not there is a problem, not an error', async () => {
