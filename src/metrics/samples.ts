@@ -9,7 +9,6 @@ import type {
   TrafficDiagnostics,
 } from '../tracker/diagnostics/diagnostics.ts'
 import type { SyncCause } from '../tracker/sync/sync-counts.ts'
-import { internalsOf } from '../tracker/internals.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import type { Suspicion } from '../tracker/types.ts'
 import type { EventCounters } from './event-counters.ts'
@@ -34,7 +33,7 @@ export function readSamples(
   const diagnostics = registry.diagnostics()
   const { services, watches } = diagnostics
   const names = new Set(instances.map(({ name }) => name))
-  serviceLabels.update(names, internalsOf(registry.tracker).clock.now())
+  serviceLabels.update(names, registry.clock.now())
   const calls = [...counters.calls.read(diagnostics, serviceLabels)]
   return {
     ...readTrackerSamples(registry.tracker, diagnostics, counters),
@@ -85,7 +84,7 @@ export function readTrackerSamples(
       own: self?.entries ?? 0,
       remote: sum(others.map(({ entries }) => entries)),
     }),
-    limit_usage_ratio: byLabel('limit', internalsOf(tracker).limitShares),
+    limit_usage_ratio: byLabel('limit', tracker.limitShares),
     topics: single(count(tracker.topics(), (topic) => !topic.startsWith('$'))),
     degraded: byLabel('reason', { isolated: Number(tracker.isolated) }),
     nodes: byLabel('status', {

@@ -1,5 +1,5 @@
 import { endpointOf, type Endpoint } from '../../registry/definition/address.ts'
-import { divide, isShifted } from '../../registry/balance/shares.ts'
+import { divide, isShifted } from '../../registry/balance/lever-shares.ts'
 import type { Instance } from '../../registry/api/types.ts'
 
 /** An instance as a load balancer needs it. */
