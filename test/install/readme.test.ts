@@ -4,8 +4,8 @@ import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { readPage, snippetsOf } from '../docs/pages.ts'
-import { freePort } from '../support/free-port.ts'
-import { emptyFolder, pack, shell, USER_ENV, writeFiles } from './project.ts'
+import { freePort, freePorts } from '../support/free-port.ts'
+import { emptyFolder, pack, projectWith, shell, USER_ENV, writeFiles } from './project.ts'
 
 const readme = readPage('README.md')
 const blocks = [readme, readPage('docs/getting-started.md')].flatMap(snippetsOf).map(({ code }) => code)
@@ -71,4 +71,35 @@ test.each([
   expect(
     named.map(([, path]) => path!).filter((path) => !existsSync(join(folder, 'node_modules/rollcall', path))),
   ).toEqual([])
+})
+
+test('two trackers of the README see the jobs of each other, and notice a kill', async () => {
+  const folder = await projectWith('')
+  const { range } = await freePorts(4)
+  const code = blocks.find((each) => each.startsWith('// jobs.mjs'))!
+  await writeFiles(folder, { 'jobs.mjs': code.replace('7500-7503', range) })
+  const ownConsoles = { XDG_RUNTIME_DIR: folder }
+  const patience = { timeout: 60_000 }
+  function start(name: string) {
+    const child = spawn('node', ['jobs.mjs', name], {
+      cwd: folder,
+      env: { ...USER_ENV, ...ownConsoles },
+      stdio: ['ignore', 'pipe', 'inherit'],
+    })
+    onTestFinished(() => void child.kill('SIGKILL'))
+    const run = { child, seen: '' }
+    child.stdout.on('data', (chunk: Buffer) => (run.seen += chunk.toString()))
+    return run
+  }
+
+  const a = start('a')
+  await expect.poll(() => a.seen, patience).toBe('import-a runs\n')
+  const b = start('b')
+  await expect.poll(() => a.seen, patience).toBe('import-a runs\nimport-b runs\n')
+  await expect
+    .poll(() => shell(folder, `echo "list('jobs')" | npx --no rollcall console a`, ownConsoles), patience)
+    .toMatch(/^import-a +a +\{"progress":0\}\nimport-b +b +\{"progress":0\}$/m)
+
+  b.child.kill('SIGKILL')
+  await expect.poll(() => a.seen, patience).toMatch(/\nimport-b has ended\nb is down: refused\n$/)
 })
