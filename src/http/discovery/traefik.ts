@@ -28,8 +28,9 @@ export const httpServicesOf = (instances: readonly Instance[]): Set<string> =>
  * A dynamic configuration with one Traefik service for each service. https://doc.traefik.io/traefik/providers/http/
  * Throws `ROLLCALL_INVALID_ARGUMENT`.
  *
- * From version 3.2 on, Traefik puts the path of an address before the path of each request. After a 503 of this feed, Traefik
- * backs off instead of polling: in a trial, its list stayed old for up to 19 s.
+ * Traefik rejects the whole configuration if it does not know a field. `weight` needs version 3.0, and `preservePath`, which
+ * puts the path of an address before the path of each request, needs 3.2. After a 503 of this feed, Traefik backs off instead
+ * of polling: in a trial, its list stayed old for up to 19 s.
  *
  * @param domain - adds a router for `<name>.<domain>` to each routed service whose name can be a host name
  */

@@ -5,6 +5,7 @@ import { expect, test } from 'vitest'
 import { serveHttp } from '../../../src/http/index.ts'
 import type { Registry } from '../../../src/index.ts'
 import { makeFolder } from '../../console/fixtures.ts'
+import { readPage } from '../../docs/pages.ts'
 import { addServer, echoes, localRegistry, says } from '../../fetch/servers.ts'
 import { freePort } from '../../support/free-port.ts'
 import { firstMissing, mustSkip } from '../../support/programs.ts'
@@ -81,4 +82,20 @@ test('a real Traefik answers 503 for a service without a ready instance, and ask
   await bothRoutersGive('200 billing')
   handle.unregister()
   await bothRoutersGive(unavailable)
+})
+
+test('with the query of the manual, a real Traefik calls one major version, and counts each worker on a shared port', async ({
+  skip,
+}) => {
+  const registry = await localRegistry()
+  const billing = (version: string) => ({ name: 'Billing', version })
+  await addServer(registry, says('old'), billing('1.9.0'))
+  await addServer(registry, says('single'), billing('2.0.0'))
+  const { handle } = await addServer(registry, says('shared'), billing('2.1.0'))
+  registry.register({ ...billing('2.1.0'), address: handle.instance.address })
+  const [, query] = /endpoint: \S+\?(\S+)/.exec(readPage('docs/other-tools.md').text) ?? []
+  const call = await startTraefik(registry, skip, `${query}&domain=test`)
+  await expect
+    .poll(async () => (await Promise.all(Array.from({ length: 6 }, () => call('billing.test', '/')))).sort())
+    .toEqual([...Array<string>(4).fill('200 shared'), '200 single', '200 single'])
 })
