@@ -10,14 +10,16 @@ const FACES = 'metrics|opentelemetry|console|http|cli|fetch|grpc|proxy|docker|pr
 /** It runs when the package is built, and only its result is in the package. */
 const BUILD_STEP = '^src/http/page/built-page\\.mjs$'
 
-/** The port to the members of a tracker that are not public. */
 const FACES_AND_PACKAGES = `^(src/(${FACES})/|node_modules/(prom-client|@opentelemetry|undici|@grpc)/)`
 
+/** The port to the members of a tracker that are not public. */
 const INTERNALS = '^src/tracker/internals\\.ts$'
 
+/** The places that make a `LocalNode`. All other parts are given what they need of it. */
 const USERS_OF_INTERNALS = [
-  '^src/(tracker|registry|presence)/',
-  '^src/(console/server/console|grpc/load-balancer|metrics/samples|service/(serve|wait-report))\\.ts$',
+  '^src/tracker/(tracker|local-node|log/(tracker-log|alone-warning))\\.ts$',
+  '^src/(registry/create-registry|presence/presence)\\.ts$',
+  '^src/(console/server/console|grpc/load-balancer|presence/postgres/marks|registry/registration/(handle|registrations|serving)|service/(serve|wait-report))\\.ts$',
 ]
 
 const only = (from, allowed) => ({
@@ -172,7 +174,7 @@ module.exports = {
     only('http', [
       // Only for `page/client`, which has its own rule.
       '^(node_modules/(preact|eventsource-parser)/|src/tracker/diagnostics/diagnostics\\.ts$)',
-      '^src/registry/balance/(lever-)?shares\\.ts$',
+      '^src/registry/balance/lever-shares\\.ts$',
       REGISTRY_API,
       '^src/registry/(forwarded-events|lookup/query|definition/definition|registration/(drain|handle))\\.ts$',
       '^src/tracker/(ports|types|monitors/monitor)\\.ts$',

@@ -13,7 +13,7 @@ import type { Thaw } from './sync/thaw.ts'
 import type { CloseHook, NodeInfo } from './types.ts'
 import type { Views } from './views/views.ts'
 
-/** What the other parts of this package may use of a tracker, beyond its public members. */
+/** What the registry and presence may use of a tracker, beyond its public members. They get it as a `LocalNode`. */
 export interface TrackerInternals {
   readonly clock: Clock
   readonly ticks: SharedTicks
@@ -40,8 +40,6 @@ export interface TrackerInternals {
   readonly has: (topic: string, key: string) => boolean
   /** Number of different keys in `list`. Cost: O(1). */
   readonly countKeys: (topic: string) => number
-  /** How much of each limit is in use, by its name. */
-  readonly limitShares: Readonly<Record<string, number>>
   /** Closes `dependent` with the tracker, and makes `close` wait for it. Returns a function that ends this. */
   readonly attach: (dependent: { close(): Promise<void> }) => () => void
   /** Calls back now, or after the events that are being dispatched. The callback must not throw. */

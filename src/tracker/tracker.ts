@@ -82,7 +82,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
 
   #createInternals(): TrackerInternals {
     const { clock, broadcastPeriodMs, downPeriodMs, maxMetaBytes } = this.#options
-    const { ticks, progress, views, catchingUp, thaw, stalled, known, limits } = this.#engine
+    const { ticks, progress, views, catchingUp, thaw, stalled, known } = this.#engine
     return {
       clock,
       ticks,
@@ -100,9 +100,6 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
       nodeInfo: (node) => known.directory.infoOf(node),
       has: (topic, key) => known.replica.has(topic, key),
       countKeys: (topic) => known.replica.countKeys(topic),
-      get limitShares() {
-        return limits.shares
-      },
       attach: (dependent) => this.attach(dependent),
       afterEvents: (callback) => this.#events.push(guarded(callback)),
     }

@@ -1,1 +1,0 @@
-export { divide, isShifted } from './lever-shares.ts'
