@@ -19,7 +19,7 @@ export type Exit = (typeof EXIT)[keyof typeof EXIT]
 /** Texts for `--exit-codes` and the documentation. After a change run `npm run generate`. */
 export const EXIT_MEANINGS: Readonly<Record<Exit, string>> = {
   0: 'success, or you ended the session',
-  1: 'any other error',
+  1: 'any other error, or a node ignores the lever that you pulled',
   2: 'invalid arguments, or several consoles are open',
   3: 'the process ended or closed its console',
   4: 'no open console found, or no answer from the process or the URL',

@@ -12,7 +12,7 @@ type Spec = Readonly<Record<string, unknown>>
 
 /**
  * Pulls one lever for each combination of the fields that are lists. If the node refuses one, releases the others, and
- * rejects with that error.
+ * rejects with that error. If another node ignores them, they stay in force, and the exit code is 1.
  *
  * The flags `--service`, `--version`, `--node`, `--instance`, `--probe` and `--address` take lists. `add-instance` takes
  * one version, and `shift` takes several versions or zones only with `--percent 0`. With `--json`, each lever is one line.
@@ -36,8 +36,7 @@ export async function pullLevers(call: CallNode, given: Spec, printer: Printer):
     const instances = filter && (await instancesOf(call, filter))
     if (instances !== undefined && isIdle(lever, instances)) printer.printWarning(printIdle(lever))
   }
-  if (levers.some(({ scope }) => scope === 'cluster')) await reportObedience(call, printer)
-  return EXIT.ok
+  return levers.some(({ scope }) => scope === 'cluster') ? await reportObedience(call, printer) : EXIT.ok
 }
 
 /** Releases each lever, also if another one fails: it may have ended by itself. */

@@ -5,16 +5,18 @@ import { reportObedience } from '../../src/cli/lever-report.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import { cluster, SimulatedNetwork } from '../../src/testing/index.ts'
 
-async function reportOf(examine: (args: object, signal: AbortSignal) => unknown, isJson = false) {
+async function run(examine: (args: object, signal: AbortSignal) => unknown, isJson = false) {
   const errors = new PassThrough()
   async function* call(command: string, args: object, signal: AbortSignal) {
     expect(command).toBe('doctor')
     const examination = await examine(args, signal)
     if (examination !== undefined) yield examination
   }
-  await reportObedience(call, new Printer({ output: new PassThrough(), errors }, isJson))
-  return String(errors.read() ?? '').trim()
+  const exit = await reportObedience(call, new Printer({ output: new PassThrough(), errors }, isJson))
+  return { exit, text: String(errors.read() ?? '').trim() }
 }
+
+const reportOf = async (...args: Parameters<typeof run>): Promise<string> => (await run(...args)).text
 
 test('the report names a hung node within 2 s, and does not count a killed one', async () => {
   using net = new SimulatedNetwork({ seed: 1 })
@@ -52,6 +54,15 @@ test('a single node and --json get no report if all obey', async () => {
   expect(await reportOf(beside())).toBe('')
   expect(await reportOf(beside(AUTHOR), true)).toBe('')
   expect(await reportOf(beside(unlisted('b', null)), true)).toContain('1 of 2')
+})
+
+test.each([
+  ['ignores the lever', 1, beside(unlisted('b', null))],
+  ['obeys', 0, beside(unlisted('b', 'digest'))],
+  ['does not answer', 0, () => ({ views: [AUTHOR], unanswered: [{ id: 'b', reason: 'timeout' }] })],
+  ['cannot be asked', 0, () => undefined],
+])('if a node %s, the exit code is %i', async (_, exit, examine) => {
+  expect((await run(examine)).exit).toBe(exit)
 })
 
 test('the report ends if the administrator itself hangs', async () => {

@@ -228,9 +228,10 @@ test('the command counts the nodes that obey a lever, and names the others', asy
   // On a busy machine, a node may answer too late for one report.
   const report = () => expect.poll(() => runCommand([...`lever freeze ${TERMS} --socket`.split(' '), path]))
   await report().toMatchObject({
-    code: EXIT.ok,
+    code: EXIT.failed,
     errors: `rollcall: 1 of 2 nodes obey the lever. These ignore it, because their option administrators lacks ${id}: orders\n`,
   })
+  expect(admin.frozen).toBe(true)
   orders.reload({ administrators: [id, orders.tracker.id] })
-  await report().toMatchObject({ errors: 'rollcall: 2 of 2 nodes obey the lever\n' })
+  await report().toMatchObject({ code: EXIT.ok, errors: 'rollcall: 2 of 2 nodes obey the lever\n' })
 })
