@@ -3,8 +3,8 @@ import { expect, test } from 'vitest'
 import {
   compareVersions,
   servicesOf,
-  soundCount,
   statesOf,
+  usableCount,
 } from '../../../src/http/page/client/data/catalog.ts'
 import { filterServices } from '../../../src/http/page/client/data/filter.ts'
 import { dayAndTime, duration } from '../../../src/http/page/client/data/format.ts'
@@ -36,7 +36,7 @@ test('each service has a health, also one without instances', () => {
 
 test('an instance on a suspected node does not count as ready', () => {
   const { rows } = services.find(({ name }) => name === 'Mail')!
-  expect(soundCount(rows)).toBe(1)
+  expect(usableCount(rows)).toBe(1)
   expect(statesOf(rows)).toEqual([
     ['ready', 1],
     ['suspected', 1],
@@ -49,6 +49,9 @@ test.each([
   [{ q: 'a:1 mail' }, ['Mail 1']],
   [{ q: 'unanswered' }, ['Mail 2']],
   [{ q: 'mail', version: '2.0.0' }, ['Mail 2']],
+  [{ state: 'suspected' }, ['Mail 2']],
+  [{ state: 'ready' }, ['Mail 1', 'web-9 4']],
+  [{ q: 'mail ready' }, ['Mail 1']],
   [{ state: 'down' }, ['Old 5']],
   [{ node: 'post-2' }, ['Mail 2']],
   [{ node: 'n2' }, ['Mail 2']],
@@ -59,12 +62,33 @@ test.each([
 })
 
 test.each([
-  [{ service: 'Mail', version: '2.0.0' }, 'It takes out 1 ready instance.'],
-  [{ node: 'post-1' }, 'It takes out 2 ready instances. web-9 will have no ready instance.'],
+  [{ service: 'Mail', version: '2.0.0' }, 'No ready instance matches now.'],
+  [
+    { instance: '1' },
+    'It takes out 1 ready instance. Mail will have no ready instance. Calls will go to suspected instances, which may hang.',
+  ],
+  [{ service: 'Mail' }, 'It takes out 1 ready instance. Mail will have no ready instance.'],
+  [
+    { node: 'post-1' },
+    'It takes out 2 ready instances. Mail, web-9 will have no ready instance. Calls will go to suspected instances, which may hang.',
+  ],
   [{ instance: '3' }, 'No ready instance matches now.'],
 ])('the question before out-of-service for %j says: %s', (values, text) => {
   expect(impactOf(specOf('out-of-service', values), services)?.text).toBe(text)
 })
+
+test.each([
+  [{ suspicion: 'unanswered' }, 'only suspected'],
+  // A freeze keeps its instances.
+  [{ status: 'down', reason: 'refused' }, 'none ready'],
+] as const)(
+  'a service whose only node is %j is red, and so is the question before it is taken out',
+  (belief, text) => {
+    const only = servicesOf([instance({ name: 'Mail' })], [], [node(belief)], [])
+    expect(only[0]?.health).toEqual({ tone: 'bad', text })
+    expect(impactOf(specOf('out-of-service', { service: 'Mail' }), only)?.isGrave).toBe(true)
+  },
+)
 
 test('versions are ordered by their numbers, and a pre-release comes before its release', () => {
   const ordered = ['1.9.0', '1.10.0-rc.2', '1.10.0-rc.10', '1.10.0', '2.0.0']

@@ -28,13 +28,16 @@ test('a node has the colour of the doubt of the others, and a link is marked whe
         view('a', ['b', 'c', 'd'], {
           b: { suspicion: 'unanswered' },
           e: SILENT,
-          gone: { status: 'down', reason: 'left' },
+          gone: { status: 'down', reason: 'refused' },
         }),
         view('b', ['a'], { e: SILENT }),
         view('c', ['a']),
         view('d', []),
       ],
-      [{ id: 'f', name: 'f', zone: 'east' }],
+      [
+        { id: 'e', name: 'e', zone: null },
+        { id: 'f', name: 'f', zone: 'east' },
+      ],
     ),
   )
   expect(nodes.map(({ id, standing }) => `${id} ${standing}`)).toEqual([
@@ -55,10 +58,13 @@ test('a node has the colour of the doubt of the others, and a link is marked whe
 test('a node is dead only with proof, and not if it has answered', () => {
   const REFUSED = { status: 'down', reason: 'refused' }
   const { nodes } = graphOf(
-    examination([
-      view('a', [], { hung: SILENT, killed: REFUSED, walled: REFUSED }),
-      view('walled', [], { hung: SILENT, killed: SILENT }),
-    ]),
+    examination(
+      [
+        view('a', [], { hung: SILENT, killed: REFUSED, walled: REFUSED }),
+        view('walled', [], { hung: SILENT, killed: SILENT }),
+      ],
+      ['hung', 'killed'].map((id) => ({ id, name: id })),
+    ),
   )
   expect(Object.fromEntries(nodes.map(({ id, standing }) => [id, standing]))).toEqual({
     a: 'trusted',

@@ -10,7 +10,7 @@ import { PageContext } from './ui/page-context.ts'
 import { Empty, Panel, ViewTitle } from './ui/parts.tsx'
 import { keepReadToken, readToken, TokenForm } from './ui/token-form.tsx'
 import { useDoctor } from './ui/use-doctor.ts'
-import { useRead } from './ui/use-read.ts'
+import { useLevers } from './ui/use-levers.ts'
 import { useRoute } from './ui/use-route.ts'
 import { ClusterView } from './views/cluster.tsx'
 import { EventsView } from './views/events.tsx'
@@ -33,8 +33,8 @@ export function App({
   const { link, status, instances, stale, nodes, events } = state
   const [route, setParams] = useRoute()
   const [adminToken, setAdminToken] = useState('')
-  const doctor = useDoctor(api)
-  const levers = useRead(() => api.levers(), { key: status?.node.id, revision: status?.levers.join() })
+  const doctor = useDoctor(api, state)
+  const [levers, refreshLevers] = useLevers(api, status)
   const unavailable = status?.unavailable.map(({ name }) => name) ?? []
   const services = useMemo(
     () => instances && nodes && servicesOf(instances, stale, nodes, unavailable),
@@ -76,6 +76,7 @@ export function App({
               nodes,
               events,
               levers,
+              refreshLevers,
               doctor,
               adminToken,
               setAdminToken,

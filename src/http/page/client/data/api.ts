@@ -37,9 +37,10 @@ export class Api {
     return this.#read('diagnostics')
   }
 
-  /** Runs the doctor, which asks every node. */
-  examine(): Promise<Examination> {
-    return this.#read('cluster', EXAMINE_TIMEOUT_MS)
+  /** Runs the doctor, which asks every node. Without `timeoutMs`, the node chooses the time. */
+  examine(timeoutMs?: number): Promise<Examination> {
+    const search = timeoutMs === undefined ? '' : `?timeoutMs=${timeoutMs}`
+    return this.#read(`cluster${search}`, EXAMINE_TIMEOUT_MS)
   }
 
   /** The newest records of a service since a time in ms since the epoch, oldest first. */
@@ -59,9 +60,12 @@ export class Api {
   }
 
   /** The server checks the spec. */
-  async pull(spec: object, adminToken: string): Promise<void> {
+  async pull(spec: object, adminToken: string): Promise<Lever> {
     const headers = { 'content-type': 'application/json' }
-    await this.#fetch('levers', { method: 'POST', headers, body: JSON.stringify(spec) }, adminToken)
+    const body = JSON.stringify(spec)
+    return (await (
+      await this.#fetch('levers', { method: 'POST', headers, body }, adminToken)
+    ).json()) as Lever
   }
 
   async release(id: string, adminToken: string): Promise<void> {

@@ -34,8 +34,10 @@ export function servicesOf(
   const byName = new Map<string, InstanceRow[]>(unavailable.map((name) => [name, []]))
   const add = (instance: Instance, isStale: boolean, isHidden: boolean): void => {
     const node = nodesById.get(instance.node)
+    // Under a freeze, the instances of a node stay listed after it has gone down.
+    const isDown = isHidden || node?.status === 'down'
     const nodeName = nodeLabel(instance.node, node?.name || instance.nodeName)
-    const row = { instance, nodeName, doubt: isHidden ? 'down' : node?.suspicion, isStale }
+    const row = { instance, nodeName, doubt: isDown ? 'down' : node?.suspicion, isStale }
     const rows = byName.get(instance.name)
     if (rows === undefined) byName.set(instance.name, [row])
     else rows.push(row)
@@ -48,31 +50,32 @@ export function servicesOf(
   })
 }
 
-/** The state of the instance, or `down` when its node is down. */
-export const stateOf = ({ instance, doubt }: InstanceRow): string =>
-  doubt === 'down' ? doubt : instance.state
+/**
+ * The state that the page shows and filters by. A process that hangs or has died cannot change the state that it has
+ * announced. So an instance is `down` on a node that is down, and `suspected` in place of `ready` on a suspected one.
+ */
+export function stateOf({ instance: { state }, doubt }: InstanceRow): string {
+  if (doubt === 'down') return doubt
+  return state === 'ready' && doubt !== undefined ? 'suspected' : state
+}
 
-/** For counts. A process that hangs cannot change its state, so its instances do not count as ready. */
-const standingOf = (row: InstanceRow): string =>
-  stateOf(row) === 'ready' && row.doubt !== undefined ? 'suspected' : stateOf(row)
+/** Whether callers can rely on the instance. The page calls only such an instance ready. */
+export const isUsable = (row: InstanceRow): boolean => stateOf(row) === 'ready'
 
-/** Number of rows in the state `ready`. */
-export const readyCount = (rows: readonly InstanceRow[]): number =>
-  rows.reduce((count, row) => count + Number(stateOf(row) === 'ready'), 0)
-
-/** Number of rows in the state `ready` whose node is not suspected. */
-export const soundCount = (rows: readonly InstanceRow[]): number =>
-  rows.reduce((count, row) => count + Number(standingOf(row) === 'ready'), 0)
+export const usableCount = (rows: readonly InstanceRow[]): number =>
+  rows.reduce((count, row) => count + Number(isUsable(row)), 0)
 
 const HEALTHY = { tone: 'good', text: 'all ready' } as const
 
 function healthOf(rows: readonly InstanceRow[]): Service['health'] {
-  const ready = readyCount(rows)
-  if (ready === 0)
-    return { tone: 'bad', text: rows.some(({ isStale }) => isStale) ? 'only stale' : 'none ready' }
-  if (ready < rows.length) return { tone: 'warn', text: `${number(rows.length - ready)} not ready` }
-  const doubted = rows.filter(({ doubt }) => doubt !== undefined).length
-  return doubted === 0 ? HEALTHY : { tone: 'warn', text: `${number(doubted)} suspected` }
+  const usable = usableCount(rows)
+  if (usable > 0 && usable === rows.length) return HEALTHY
+  const suspected = rows.filter((row) => stateOf(row) === 'suspected').length
+  const others = rows.length - usable
+  if (usable > 0)
+    return { tone: 'warn', text: `${number(others)} ${others === suspected ? 'suspected' : 'not ready'}` }
+  if (suspected > 0) return { tone: 'bad', text: 'only suspected' }
+  return { tone: 'bad', text: rows.some(({ isStale }) => isStale) ? 'only stale' : 'none ready' }
 }
 
 /** Sorts what is wrong to the top. */
@@ -97,7 +100,7 @@ function sharesOf(rows: readonly InstanceRow[], valueOf: (row: InstanceRow) => s
 
 /** Counts by state, `ready` first. */
 export const statesOf = (rows: readonly InstanceRow[]): Share[] =>
-  sharesOf(rows, standingOf).sort(([a], [b]) => GRAVITY[toneOfState(b)] - GRAVITY[toneOfState(a)])
+  sharesOf(rows, stateOf).sort(([a], [b]) => GRAVITY[toneOfState(b)] - GRAVITY[toneOfState(a)])
 
 /** Counts by version, the highest first. */
 export const versionsOf = (rows: readonly InstanceRow[]): Share[] =>

@@ -27,8 +27,8 @@ const searchTexts = new WeakMap<InstanceRow, string>()
 function searchTextOf(row: InstanceRow): string {
   let text = searchTexts.get(row)
   if (text === undefined) {
-    const { name, version, state, address, zone } = row.instance
-    text = [name, version, state, row.nodeName, address, zone, row.doubt, row.isStale ? 'stale' : '']
+    const { name, version, address, zone } = row.instance
+    text = [name, version, stateOf(row), row.nodeName, address, zone, row.doubt, row.isStale ? 'stale' : '']
       .join(' ')
       .toLowerCase()
     searchTexts.set(row, text)

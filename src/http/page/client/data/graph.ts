@@ -33,28 +33,30 @@ export interface Graph {
   readonly omitted: number
 }
 
-/** Who is connected to whom, and who is in doubt. Nodes that have left are not included. Cost: one pass over all views. */
+/**
+ * Who is connected to whom, and who is in doubt. Cost: one pass over all views.
+ *
+ * It has only the nodes that the asking node knows. That node forgets one that says goodbye, while another that has missed
+ * the goodbye takes it for dead.
+ */
 export function graphOf({ views, unanswered }: Examination): Graph {
   const viewsById = new Map(views.map((view) => [view.id, view]))
-  const names = new Map([...unanswered, ...views].map(({ id, name }) => [id, name]))
-  const zones = new Map([...unanswered, ...views].map(({ id, zone }) => [id, zone]))
   const doubters = new Map<string, Set<string>>()
   const dead = new Set<string>()
   for (const view of views) {
     for (const belief of view.nodes.filter(isDoubt)) {
-      const { id, name } = belief
+      const { id } = belief
       if (isDead(belief) && !viewsById.has(id)) dead.add(id)
       doubters.set(id, (doubters.get(id) ?? new Set<string>()).add(view.id))
-      if (!names.has(id)) names.set(id, name)
     }
   }
-  const all = [...names].map(([id, name]) => {
+  const all = [...unanswered, ...views].map(({ id, name, zone }) => {
     const [count, hasAnswered] = [doubters.get(id)?.size ?? 0, viewsById.has(id)]
     const others = views.length - Number(hasAnswered)
     return {
       id,
       name: nodeLabel(id, name),
-      zone: zones.get(id) ?? '',
+      zone: zone ?? '',
       standing: dead.has(id) ? ('dead' as const) : standingOf(count, others, hasAnswered),
       doubters: count,
       hasAnswered,

@@ -1,5 +1,6 @@
 import type { LeverKind } from '../../../../registry/api/levers.ts'
-import { readyCount, type Service } from './catalog.ts'
+import type { NodeInfo } from '../../../../tracker/types.ts'
+import { isUsable, stateOf, usableCount, type InstanceRow, type Service } from './catalog.ts'
 import { counted, duration, number } from './format.ts'
 import type { Params } from './route.ts'
 
@@ -103,13 +104,43 @@ export function textOf(lever: LeverData, field: string): string | undefined {
   return typeof value === 'string' ? value : undefined
 }
 
-/** `Take out of service: service Mail, node post-1`. `nameOf` gives the name of a node. */
-export function describeLever(lever: LeverData, nameOf: (node: string) => string): string {
+/** What the page knows of the cluster. */
+interface Known {
+  readonly services: readonly Service[]
+  readonly nodes: readonly NodeInfo[]
+}
+
+/** Whether an instance matches all fields of an `out-of-service`. */
+function matcherOf(lever: LeverData): (row: InstanceRow) => boolean {
+  const [service, version, node, id] = ['service', 'version', 'node', 'instance'].map((field) =>
+    textOf(lever, field),
+  )
+  return ({ instance, nodeName }) =>
+    (id ?? instance.id) === instance.id &&
+    (service ?? instance.name) === instance.name &&
+    (version ?? instance.version) === instance.version &&
+    (node === undefined || node === instance.node || node === nodeName)
+}
+
+/** `Mail 1.2.0 on post-1 at 10.0.0.7:25`. Undefined if the lever names no instance, or none that is known. */
+function describeInstance(lever: LeverData, services: readonly Service[]): string | undefined {
+  if (textOf(lever, 'instance') === undefined) return undefined
+  const row = services.flatMap(({ rows }) => rows).find(matcherOf(lever))
+  if (row === undefined) return undefined
+  const { name, version, address } = row.instance
+  return `${name} ${version} on ${row.nodeName}${address === undefined ? '' : ` at ${address}`}`
+}
+
+/** `Take out of service: service Mail, node post-1`. */
+export function describeLever(lever: LeverData, { services, nodes }: Known): string {
   const kind = LEVER_KINDS.get(lever.kind)
   const values = valuesOf(lever)
   const parts = (kind?.fields ?? []).flatMap(({ name }) => {
     const value = values.get(name)
-    if (typeof value === 'string') return [`${name} ${name === 'node' ? nameOf(value) : value}`]
+    if (typeof value === 'string') {
+      if (name === 'node') return [`node ${nodes.find(({ id }) => id === value)?.name || value}`]
+      return [name === 'instance' ? `instance ${value} (not found)` : `${name} ${value}`]
+    }
     if (typeof value !== 'number') return []
     return [
       name === 'windowMs'
@@ -119,38 +150,35 @@ export function describeLever(lever: LeverData, nameOf: (node: string) => string
           : `to ${value} %`,
     ]
   })
-  return [kind?.title ?? lever.kind, parts.join(', ')].filter(Boolean).join(': ')
+  const target = describeInstance(lever, services) ?? parts.join(', ')
+  return [kind?.title ?? lever.kind, target].filter(Boolean).join(': ')
 }
 
-/** What `out-of-service` would do to the instances that are ready now. Undefined for the other kinds. */
+/** What `out-of-service` would do to the usable instances. Undefined for the other kinds. */
 export function impactOf(
   spec: LeverData,
   services: readonly Service[],
 ): { readonly text: string; readonly isGrave: boolean } | undefined {
   if (spec.kind !== 'out-of-service') return undefined
-  const [service, version, node, id] = ['service', 'version', 'node', 'instance'].map((field) =>
-    textOf(spec, field),
-  )
+  const matches = matcherOf(spec)
   let taken = 0
+  let hasSuspected = false
   const emptied: string[] = []
   for (const { name, rows } of services) {
-    if (service !== undefined && name !== service) continue
-    const count = readyCount(
-      rows.filter(
-        ({ instance, nodeName }) =>
-          (id ?? instance.id) === instance.id &&
-          (version ?? instance.version) === instance.version &&
-          (node === undefined || node === instance.node || node === nodeName),
-      ),
-    )
-    taken += count
-    if (count > 0 && count === readyCount(rows)) emptied.push(name)
+    const matching = rows.filter(matches)
+    taken += usableCount(matching)
+    // Lookups return a suspected instance if there is no other one. So to take it out can empty a service too.
+    if (!matching.some(({ instance }) => instance.state === 'ready')) continue
+    const left = rows.filter((row) => !matches(row))
+    if (left.some(isUsable)) continue
+    emptied.push(name)
+    hasSuspected ||= left.some((row) => stateOf(row) === 'suspected')
   }
   const names = emptied.length > 3 ? counted(emptied.length, 'service') : emptied.join(', ')
-  const text =
-    taken === 0 ? 'No ready instance matches now.' : `It takes out ${counted(taken, 'ready instance')}.`
-  return {
-    text: names === '' ? text : `${text} ${names} will have no ready instance.`,
-    isGrave: names !== '',
-  }
+  const sentences = [
+    taken === 0 ? 'No ready instance matches now.' : `It takes out ${counted(taken, 'ready instance')}.`,
+    names !== '' && `${names} will have no ready instance.`,
+    hasSuspected && 'Calls will go to suspected instances, which may hang.',
+  ]
+  return { text: sentences.filter(Boolean).join(' '), isGrave: names !== '' }
 }

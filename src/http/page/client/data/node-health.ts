@@ -1,3 +1,4 @@
+import type { NodeInfo } from '../../../../tracker/types.ts'
 import type { Tone } from './format.ts'
 import { toneOfEnd } from './tones.ts'
 
@@ -19,6 +20,13 @@ export function healthOfNode(belief: Belief): { readonly tone: Tone; readonly te
   const tone = toneOfEnd(reason)
   return { tone, text: tone === 'neutral' ? reason : `${isDead(belief) ? 'dead' : 'down'}: ${reason}` }
 }
+
+/** A text that changes when a node comes, goes or restarts, and when its health changes. */
+export const fingerprintOf = (nodes: readonly NodeInfo[]): string =>
+  nodes
+    .map((node) => `${node.id} ${node.incarnation} ${healthOfNode(node).text}`)
+    .sort()
+    .join()
 
 /** Whether something is wrong with the node. */
 export const isDoubt = (belief: Belief): boolean => ['bad', 'warn'].includes(healthOfNode(belief).tone)

@@ -22,3 +22,9 @@ export const isTokenRefused = (error: unknown): boolean =>
 
 /** The message of anything that was thrown. */
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
+
+/** Why a write has failed. Only a problem with a code is from the node. Without one, the node may have done the write. */
+export const writeFailureOf = (error: unknown): string =>
+  error instanceof ReadError && error.code !== ''
+    ? error.message
+    : `No answer from the node (${messageOf(error)}). The request may have taken effect.`

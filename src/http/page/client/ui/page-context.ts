@@ -19,6 +19,8 @@ export interface Page {
   readonly nodes: readonly NodeInfo[]
   readonly events: PageState['events']
   readonly levers: Reading<readonly Lever[]>
+  /** Reads the levers again, sooner than the status of the node would tell of a change. */
+  readonly refreshLevers: () => void
   readonly doctor: Doctor
   /** Kept only in memory. '': the user has not entered it. */
   readonly adminToken: string

@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { messageOf } from '../data/read-error.ts'
+import { writeFailureOf } from '../data/read-error.ts'
 
 /** An action that waits for a yes. */
 export interface Action {
@@ -11,13 +11,19 @@ export interface Action {
   readonly run: () => Promise<void>
 }
 
-/** Asks before it runs an action. Cancel has the focus, so a second Enter does nothing. It stays open when the action fails. */
+/**
+ * Asks before it runs an action. Cancel has the focus, so a second Enter does nothing. It stays open when the action fails.
+ * A request that is sent cannot be taken back, so Cancel then becomes Close.
+ */
 export function Question({
   action,
   onClose,
+  onLateFailure,
 }: {
   readonly action: Action
   readonly onClose: () => void
+  /** The action has failed after the question was closed. */
+  readonly onLateFailure: (message: string) => void
 }): VNode {
   const dialog = useRef<HTMLDialogElement>(null)
   const [error, setError] = useState('')
@@ -27,8 +33,10 @@ export function Question({
   const run = (): void => {
     if (isRunning) return
     setRunning(true)
+    setError('')
     action.run().then(close, (thrown: unknown) => {
-      setError(messageOf(thrown))
+      if (dialog.current?.open === true) setError(writeFailureOf(thrown))
+      else onLateFailure(writeFailureOf(thrown))
       setRunning(false)
     })
   }
@@ -36,12 +44,13 @@ export function Question({
     <dialog ref={dialog} aria-labelledby="question" onClose={onClose}>
       <h2 id="question">{action.question}</h2>
       {action.details}
+      <p role="status">{isRunning && 'The request is sent. It goes on if you close this.'}</p>
       <p class="error" role="alert">
         {error}
       </p>
       <p class="answers">
         <button type="button" autofocus onClick={close}>
-          Cancel
+          {isRunning || error !== '' ? 'Close' : 'Cancel'}
         </button>
         <button type="button" class="danger" aria-disabled={isRunning} onClick={run}>
           {action.answer}

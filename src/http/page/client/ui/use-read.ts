@@ -14,8 +14,10 @@ export interface Reading<Value> {
 export interface ReadOptions {
   /** Names what is read. The answer for an earlier key is dropped. Undefined: nothing is read. */
   readonly key: string | undefined
-  /** Another value causes another read, at most once a second. */
+  /** Another value causes another read, at most once in `minIntervalMs`. */
   readonly revision?: unknown
+  /** Default 1,000. */
+  readonly minIntervalMs?: number
   /** Time between two reads without a change. Default: there are none. */
   readonly everyMs?: number
 }
@@ -23,7 +25,7 @@ export interface ReadOptions {
 /** Reads from the server while the component is shown. It repeats a failed read, unless the request itself was wrong. A hidden tab does not poll. */
 export function useRead<Value>(
   read: () => Promise<Value>,
-  { key, revision, everyMs = Infinity }: ReadOptions,
+  { key, revision, minIntervalMs = 1_000, everyMs = Infinity }: ReadOptions,
 ): Reading<Value> {
   const [reading, setReading] = useState<Reading<Value> & { readonly key?: string }>({})
   const latest = useRef(read)
@@ -44,7 +46,7 @@ export function useRead<Value>(
         if (!isFinal) clock.setTimer(() => own.request(), RETRY_MS)
       },
       clock,
-      minIntervalMs: 1_000,
+      minIntervalMs,
       maxIntervalMs: everyMs,
     })
     refresher.current = own

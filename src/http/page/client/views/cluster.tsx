@@ -8,11 +8,11 @@ import { hrefOf } from '../data/route.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Empty, Panel, Tag, ViewTitle } from '../ui/parts.tsx'
 import { Calls } from './calls.tsx'
-import { DoctorControl, Findings } from './findings.tsx'
+import { DoctorControl, DoctorNote, Findings } from './findings.tsx'
 
 /** The findings of the doctor, a picture of the connections, and the calls. */
 export function ClusterView(): VNode {
-  const { value: examination, isRunning } = usePage().doctor
+  const { value: examination, isRunning, doubt } = usePage().doctor
   const waiting = (
     <Empty>{isRunning ? 'The doctor asks every node for its view.' : 'The doctor has no result yet.'}</Empty>
   )
@@ -21,13 +21,15 @@ export function ClusterView(): VNode {
       <ViewTitle title="Cluster">
         <DoctorControl />
       </ViewTitle>
+      <DoctorNote />
       <div class="columns">
         <Panel title="Findings">
           {examination === undefined ? (
             waiting
           ) : examination.findings.length === 0 ? (
             <Empty>
-              <Tag tone="good">healthy</Tag> The doctor found nothing wrong.
+              {doubt ? <Tag tone="neutral">out of date</Tag> : <Tag tone="good">healthy</Tag>} The doctor
+              found nothing wrong.
             </Empty>
           ) : (
             <Findings findings={examination.findings} />

@@ -2,11 +2,14 @@ import type { VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
 import type { Finding } from '../../../../registry/operations/doctor/types.ts'
 import { duration, nodeLabel, number, timeOfDay, type Tone } from '../data/format.ts'
+import { clock } from '../ui/clock.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Facts, NodeLink, ServiceLink, Tag } from '../ui/parts.tsx'
 
 /** A view that opens uses an examination of this age, and does not ask all nodes again. */
 const MAX_AGE_MS = 30_000
+/** Time from a change to the next examination. It is also the shortest pause between two, while changes go on. */
+const SETTLE_MS = 3_000
 const MAX_FINDINGS = 50
 const MAX_NODE_LINKS = 10
 
@@ -16,10 +19,15 @@ const TONES: Readonly<Record<Finding['severity'], Tone>> = {
   info: 'neutral',
 }
 
-/** The button that runs the doctor, and the time of its last run. It runs the doctor when it appears. */
+/** The button that runs the doctor, and the time of its last run. It runs the doctor when it appears, and after a change. */
 export function DoctorControl(): VNode {
-  const { value, error, isRunning, run } = usePage().doctor
+  const { value, error, isRunning, doubt, run } = usePage().doctor
   useEffect(() => run(MAX_AGE_MS), [])
+  const isDue = doubt === 'changed' && !isRunning && !document.hidden
+  useEffect(() => {
+    const timer = isDue ? clock.setTimer(() => run(), SETTLE_MS) : undefined
+    return () => timer?.cancel()
+  }, [isDue])
   const last =
     value &&
     `${number(value.views.length)} of ${number(value.views.length + value.unanswered.length)} nodes answered at ${timeOfDay(value.at)}, in ${duration(value.tookMs)}${value.confirmed ? '' : '. There was no time to ask twice.'}`
@@ -31,6 +39,19 @@ export function DoctorControl(): VNode {
       <button type="button" aria-disabled={isRunning} onClick={() => run()}>
         Run the doctor
       </button>
+    </p>
+  )
+}
+
+/** Says that the result of the doctor may be out of date. */
+export function DoctorNote(): VNode | undefined {
+  const { value, doubt } = usePage().doctor
+  if (value === undefined || doubt === undefined) return undefined
+  return (
+    <p class="banner warn">
+      {doubt === 'changed'
+        ? `The cluster has changed since the doctor ran at ${timeOfDay(value.at)}. The page runs it again.`
+        : `This result is old: the doctor ran at ${timeOfDay(value.at)}. Run it again.`}
     </p>
   )
 }

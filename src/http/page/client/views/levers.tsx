@@ -1,8 +1,11 @@
 import type { VNode } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import type { Lever } from '../../../../registry/api/levers.ts'
-import { duration, nodeLabel, timeOfDay } from '../data/format.ts'
+import { OBEDIENCE_SURVEY_MS, obedienceOf } from '../../../../registry/api/obedience.ts'
+import type { Examination } from '../../../../registry/operations/doctor/types.ts'
+import { duration, nodeLabel, sentence, timeOfDay } from '../data/format.ts'
 import { describeLever, impactOf, LEVER_KINDS, specOf, textOf, type LeverData } from '../data/lever-kinds.ts'
+import { fingerprintOf } from '../data/node-health.ts'
 import { isTokenRefused, messageOf } from '../data/read-error.ts'
 import { hrefOf } from '../data/route.ts'
 import type { InstanceRow } from '../data/catalog.ts'
@@ -10,61 +13,119 @@ import { usePage } from '../ui/page-context.ts'
 import { Empty, Facts, Panel, ViewTitle } from '../ui/parts.tsx'
 import { Question, type Action } from '../ui/question.tsx'
 import { TokenForm } from '../ui/token-form.tsx'
+import { useRead, type Reading } from '../ui/use-read.ts'
 
 const MINUTES = [5, 15, 30, 60, 240]
 const DEFAULT_MINUTES = '15'
 
-function useDescription(): (lever: LeverData) => string {
-  const { nodes } = usePage()
-  return (lever) => describeLever(lever, (id) => nodes.find((node) => node.id === id)?.name || id)
+/** A lever that the form has prepared. */
+type Draft = LeverData & { readonly reason: string; readonly forMs: number }
+
+/** What the last request has done. A note with `lever` is true only while that lever is in force. */
+interface Note {
+  readonly text: string
+  readonly lever?: string
+  readonly isError?: boolean
 }
 
-const whereOf = ({ scope }: LeverData): string =>
-  scope === 'node' ? 'on this node only' : 'in the whole cluster'
+/** An action that resolves with its note. */
+type LeverAction = Omit<Action, 'run' | 'details'> & {
+  readonly details: (survey: Reading<Examination>) => VNode
+  readonly run: () => Promise<Note>
+}
+
+function Description({ lever }: { readonly lever: LeverData }): VNode {
+  const { services, nodes } = usePage()
+  return <bdi>{useMemo(() => describeLever(lever, { services, nodes }), [lever, services, nodes])}</bdi>
+}
+
+const isForCluster = ({ scope }: LeverData): boolean => scope !== 'node'
+
+const whereOf = (lever: LeverData): string => (isForCluster(lever) ? 'for the cluster' : 'on this node only')
+
+/**
+ * Asks all nodes for their administrators: when a question opens or closes, and when a node changes. A node can also reload
+ * its list, which no event tells, so it asks every 30 s too.
+ */
+function useSurvey(isAsking: boolean): Reading<Examination> {
+  const { api, nodes, levers } = usePage()
+  return useRead(() => api.examine(OBEDIENCE_SURVEY_MS), {
+    key: isAsking || levers.value?.some(isForCluster) ? 'survey' : undefined,
+    revision: `${isAsking} ${fingerprintOf(nodes)}`,
+    minIntervalMs: 5_000,
+    everyMs: 30_000,
+  })
+}
+
+/** Says which nodes obey the levers of an author. */
+function Obeying({
+  author,
+  survey,
+}: {
+  readonly author: string
+  readonly survey: Reading<Examination>
+}): VNode {
+  if (survey.error !== undefined)
+    return <p class="banner warn">It is not known which nodes obey the lever: {sentence(survey.error)}</p>
+  if (survey.value === undefined) return <p class="soft">Asking which nodes obey the lever…</p>
+  const { ignoring, unknown, text } = obedienceOf(survey.value, author)
+  return (
+    <p class={ignoring > 0 ? 'banner bad' : unknown > 0 ? 'banner warn' : 'soft'}>
+      <bdi>{sentence(text)}</bdi>
+    </p>
+  )
+}
 
 /** The levers in force. Who has the admin token can pull and release them, each after a question. */
 export function LeversView(): VNode {
-  const { api, levers, adminToken, setAdminToken } = usePage()
-  const describe = useDescription()
-  const [action, setAction] = useState<Action>()
+  const { api, levers, refreshLevers, adminToken, setAdminToken } = usePage()
+  const [action, setAction] = useState<LeverAction>()
   const [refusal, setRefusal] = useState('')
-  const [done, setDone] = useState('')
-  /** A token that the server refuses is forgotten, so that its form appears again. */
-  const ask = (next: Action, result: string): void => {
-    const run = (): Promise<void> =>
-      next.run().then(
-        () => setDone(result),
-        (error: unknown) => {
-          if (!isTokenRefused(error)) throw error
-          setRefusal(messageOf(error))
-          setAdminToken('')
-        },
-      )
-    setDone('')
-    setAction({ ...next, run })
+  const [note, setNote] = useState<Note>()
+  const survey = useSurvey(action !== undefined)
+  const isNoteTrue = note?.lever === undefined || levers.value?.some(({ id }) => id === note.lever)
+  const ask = (next: LeverAction): void => {
+    setNote(undefined)
+    setAction(next)
   }
+  /** A token that the server refuses is forgotten, so that its form appears again. */
+  const perform = ({ run }: LeverAction): Promise<void> =>
+    run()
+      .then(setNote, (error: unknown) => {
+        if (!isTokenRefused(error)) throw error
+        setRefusal(messageOf(error))
+        setAdminToken('')
+      })
+      .finally(refreshLevers)
+  const pull = (draft: Draft): void =>
+    ask({
+      question: `Pull this lever ${whereOf(draft)}?`,
+      details: (latest) => <Review draft={draft} survey={latest} />,
+      answer: 'Pull the lever',
+      run: async () => ({ text: 'The lever is pulled.', lever: (await api.pull(draft, adminToken)).id }),
+    })
   const release = (lever: Lever): void =>
-    ask(
-      {
-        question: 'Release this lever?',
-        details: (
-          <Facts
-            facts={[
-              ['What', describe(lever)],
-              ['Pulled for', lever.reason],
-            ]}
-          />
-        ),
-        answer: 'Release the lever',
-        run: () => api.release(lever.id, adminToken),
+    ask({
+      question: 'Release this lever?',
+      details: () => (
+        <Facts
+          facts={[
+            ['What', <Description lever={lever} />],
+            ['Pulled for', lever.reason],
+          ]}
+        />
+      ),
+      answer: 'Release the lever',
+      run: async () => {
+        await api.release(lever.id, adminToken)
+        return { text: `You released a lever at ${timeOfDay(Date.now())}.` }
       },
-      'The lever is released.',
-    )
+    })
   return (
     <>
       <ViewTitle title="Levers">
-        <p role="status" class="soft">
-          {done}
+        <p role="status" class={note?.isError ? 'error' : 'soft'}>
+          {isNoteTrue && note?.text}
         </p>
       </ViewTitle>
       <div class="columns">
@@ -73,7 +134,7 @@ export function LeversView(): VNode {
             <ul class="levers">
               {levers.value.map((lever) => (
                 <li key={lever.id}>
-                  <LeverText lever={lever} />
+                  <LeverText lever={lever} survey={survey} />
                   {adminToken !== '' && (
                     <button type="button" onClick={() => release(lever)}>
                       Release…
@@ -118,22 +179,53 @@ export function LeversView(): VNode {
               />
             </>
           ) : (
-            <LeverForm onAsk={(next) => ask(next, 'The lever is pulled.')} />
+            <LeverForm onReview={pull} />
           )}
         </Panel>
       </div>
-      {action && <Question action={action} onClose={() => setAction(undefined)} />}
+      {action && (
+        <Question
+          action={{ ...action, details: action.details(survey), run: () => perform(action) }}
+          onClose={() => setAction(undefined)}
+          onLateFailure={(text) => setNote({ text, isError: true })}
+        />
+      )}
     </>
   )
 }
 
-function LeverText({ lever }: { readonly lever: Lever }): VNode {
+/** What a lever would do. It follows the cluster, because an instance may fail while the question is open. */
+function Review({ draft, survey }: { readonly draft: Draft; readonly survey: Reading<Examination> }): VNode {
+  const { services, status } = usePage()
+  const impact = useMemo(() => impactOf(draft, services), [draft, services])
+  return (
+    <>
+      <Facts
+        facts={[
+          ['What', <Description lever={draft} />],
+          ['Why', draft.reason],
+          ['Ends after', duration(draft.forMs)],
+        ]}
+      />
+      {impact && <p class={`banner ${impact.isGrave ? 'bad' : 'neutral'}`}>{impact.text}</p>}
+      {isForCluster(draft) && <Obeying author={status.node.id} survey={survey} />}
+    </>
+  )
+}
+
+function LeverText({
+  lever,
+  survey,
+}: {
+  readonly lever: Lever
+  readonly survey: Reading<Examination>
+}): VNode {
   const { reason, by, at, until } = lever
   const left = Math.max(0, until - usePage().status.at)
   return (
     <div>
       <strong>
-        <bdi>{useDescription()(lever)}</bdi>
+        <Description lever={lever} />
       </strong>
       <p>
         <bdi>{reason}</bdi>
@@ -142,6 +234,7 @@ function LeverText({ lever }: { readonly lever: Lever }): VNode {
         Pulled by <bdi>{nodeLabel(by.id, by.name)}</bdi> at {timeOfDay(at)}, {whereOf(lever)}. Ends in{' '}
         {duration(left)}.
       </p>
+      {isForCluster(lever) && <Obeying author={by.id} survey={survey} />}
     </div>
   )
 }
@@ -154,7 +247,6 @@ export function LeverNotes({
   readonly service: string
   readonly rows: readonly InstanceRow[]
 }): VNode {
-  const describe = useDescription()
   const acting = useMemo(
     () => new Set(rows.flatMap(({ instance }) => instance.levers?.map(({ id }) => id) ?? [])),
     [rows],
@@ -166,7 +258,7 @@ export function LeverNotes({
     <>
       {levers.map((lever) => (
         <p key={lever.id} class="banner warn">
-          <a href={hrefOf('levers')}>A lever is in force</a>. <bdi>{describe(lever)}</bdi>. Reason:{' '}
+          <a href={hrefOf('levers')}>A lever is in force</a>. <Description lever={lever} />. Reason:{' '}
           <bdi>{lever.reason}</bdi>
         </p>
       ))}
@@ -175,15 +267,11 @@ export function LeverNotes({
 }
 
 /** Its values are parameters of the address, so a link can prepare a lever. Only a person can pull it. */
-function LeverForm({ onAsk }: { readonly onAsk: (action: Action) => void }): VNode {
+function LeverForm({ onReview }: { readonly onReview: (draft: Draft) => void }): VNode {
   const {
-    api,
-    services,
-    adminToken,
     route: { params },
     setParams,
   } = usePage()
-  const describe = useDescription()
   const { kind = 'out-of-service', reason = '', minutes = DEFAULT_MINUTES, scope = 'cluster' } = params
   const bind = (name: string, value = params[name] ?? '') => ({
     value,
@@ -192,25 +280,7 @@ function LeverForm({ onAsk }: { readonly onAsk: (action: Action) => void }): VNo
   })
   const submit = (event: Event): void => {
     event.preventDefault()
-    const spec = { ...specOf(kind, params), scope, reason, forMs: Number(minutes) * 60_000 }
-    const impact = impactOf(spec, services)
-    onAsk({
-      question: `Pull this lever ${whereOf(spec)}?`,
-      details: (
-        <>
-          <Facts
-            facts={[
-              ['What', describe(spec)],
-              ['Why', reason],
-              ['Ends after', duration(spec.forMs)],
-            ]}
-          />
-          {impact && <p class={`banner ${impact.isGrave ? 'bad' : 'neutral'}`}>{impact.text}</p>}
-        </>
-      ),
-      answer: 'Pull the lever',
-      run: () => api.pull(spec, adminToken),
-    })
+    onReview({ ...specOf(kind, params), scope, reason, forMs: Number(minutes) * 60_000 })
   }
   return (
     <form class="lever" onSubmit={submit}>
@@ -256,7 +326,7 @@ function LeverForm({ onAsk }: { readonly onAsk: (action: Action) => void }): VNo
       <label>
         Where
         <select aria-label="Where" required {...bind('scope', scope)}>
-          <option value="cluster">the whole cluster</option>
+          <option value="cluster">the cluster</option>
           <option value="node">this node only</option>
         </select>
       </label>

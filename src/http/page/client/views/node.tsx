@@ -10,7 +10,7 @@ import { usePage } from '../ui/page-context.ts'
 import { Copyable, Empty, Facts, NodeLink, Panel, Tag, ViewTitle } from '../ui/parts.tsx'
 import { Table, type Column } from '../ui/table.tsx'
 import { useRead } from '../ui/use-read.ts'
-import { DoctorControl, Findings } from './findings.tsx'
+import { DoctorControl, DoctorNote, Findings } from './findings.tsx'
 import { BY_SERVICE, Instances } from './instances.tsx'
 import { NODE_REFRESH_MS, NodeHealth, useFreshNodes } from './nodes.tsx'
 
@@ -53,6 +53,7 @@ function KnownNode({ node }: { readonly node: NodeInfo }): VNode {
           Take out of service…
         </a>
       </ViewTitle>
+      <DoctorNote />
       <div class="columns">
         <Panel title="Node">
           <Facts

@@ -4,15 +4,16 @@ import {
   describeSize,
   GRAVITY,
   instanceCount,
-  soundCount,
   statesOf,
   toneOfState,
+  usableCount,
   versionsOf,
   type InstanceRow,
   type Service,
 } from '../data/catalog.ts'
 import { FILTER_FIELDS, filterServices, isFiltering } from '../data/filter.ts'
 import { compareText, counted, duration, number, type Tone } from '../data/format.ts'
+import { healthOfNode } from '../data/node-health.ts'
 import { hrefOf } from '../data/route.ts'
 import { FilterBar } from '../ui/filter-bar.tsx'
 import { usePage } from '../ui/page-context.ts'
@@ -48,8 +49,8 @@ const COLUMNS: readonly Column<Service>[] = [
     title: 'Ready',
     width: '1.3fr',
     narrow: '5rem',
-    cell: ({ rows }) => `${number(soundCount(rows))} / ${number(rows.length)}`,
-    compare: (a, b) => soundCount(a.rows) - soundCount(b.rows),
+    cell: ({ rows }) => `${number(usableCount(rows))} / ${number(rows.length)}`,
+    compare: (a, b) => usableCount(a.rows) - usableCount(b.rows),
   },
   { title: 'States', width: '3.4fr', cell: ({ rows }) => <StatesBar rows={rows} /> },
   { title: 'Versions', width: '3.4fr', cell: ({ rows }) => <VersionsBar rows={rows} /> },
@@ -68,10 +69,10 @@ export function ServicesView(): VNode {
     route: { params },
   } = usePage()
   const rows = useMemo(() => services.flatMap((service) => service.rows), [services])
-  const ready = useMemo(() => soundCount(rows), [rows])
+  const ready = useMemo(() => usableCount(rows), [rows])
   const shown = useMemo(() => filterServices(services, params), [services, params])
   const withTone = (tone: Tone): number => services.filter(({ health }) => health.tone === tone).length
-  const up = nodes.filter(({ status }) => status === 'up').length
+  const up = nodes.filter((node) => healthOfNode(node).tone === 'good').length
   return (
     <>
       <ViewTitle title="Services" />
