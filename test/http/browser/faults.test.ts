@@ -46,9 +46,9 @@ async function holdPulls(driver: PageDriver, outcome: 'continue' | 'abort'): Pro
   let proceed!: () => void
   const held = new Promise<void>((resolve) => (proceed = resolve))
   await driver.page.route('**/v1/levers', async (route) => {
-    if (route.request().method() === 'GET') return await route.continue()
-    await held
-    await route[outcome]()
+    const isPull = route.request().method() === 'POST'
+    if (isPull) await held
+    await route[isPull ? outcome : 'continue']()
   })
   return proceed
 }
