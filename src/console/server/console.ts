@@ -2,11 +2,10 @@ import { resolve } from 'node:path'
 import { RollcallError } from '../../base/errors.ts'
 import { checkRegistryOrTracker } from '../../registry/api/check.ts'
 import type { Registry } from '../../registry/registry.ts'
-import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
-import { argumentError, checkOptions } from '../../base/validation.ts'
+import { argumentError, checkOptions, isRecord } from '../../base/validation.ts'
 import { Session } from './session.ts'
-import { isRegistry, nounOf, trackerOf, type Subject } from '../subject.ts'
+import { nounOf, trackerOf, type Subject } from '../subject.ts'
 import { removeName, writeName } from '../name-file.ts'
 import { defaultPath, endpoints } from '../endpoints.ts'
 import type { Listening } from '../socket-server.ts'
@@ -28,6 +27,12 @@ export interface ConsoleOptions {
    * the memory or calls `process.exit()`. A piped script has no limit.
    */
   readonly maxBlockMs?: number | undefined
+  /**
+   * Objects of the program that every session gets as variables, such as `{ presence, database }`. It must be a plain object.
+   * You may add to it later: a session has the names that exist when it starts, and reads their present values. A name hides a
+   * function of the console that has the same name.
+   */
+  readonly context?: Readonly<Record<string, unknown>> | undefined
 }
 
 const DEFAULT_BLOCK_MS = 2_000
@@ -49,8 +54,7 @@ export class Console implements AsyncDisposable {
     this.path = path
     this.#listening = listening
     this.#sessions = sessions
-    const owner = isRegistry(subject) ? subject : internalsOf(subject)
-    this.#detach = owner.attach({ close: () => this.#close(`the ${nounOf(subject)} has closed`) })
+    this.#detach = subject.attach({ close: () => this.#close(`the ${nounOf(subject)} has closed`) })
   }
 
   /** Ends all sessions and deletes the socket. Idempotent, never rejects. */
@@ -102,14 +106,15 @@ export async function openConsole(
   checkConsoleOptions(options)
   const {
     path: given,
-    maxBlockMs = Math.min(DEFAULT_BLOCK_MS, internalsOf(trackerOf(subject)).options.downPeriodMs / 4),
+    context = {},
+    maxBlockMs = Math.min(DEFAULT_BLOCK_MS, trackerOf(subject).downPeriodMs / 4),
   } = options
   checkOpen(subject)
   const path = resolve(given ?? (await defaultPath()))
   const sessions = new Set<Session>()
   const listening = await endpoints.open(path, (socket) => {
     socket.unref()
-    const session = new Session(socket, subject, maxBlockMs)
+    const session = new Session(socket, subject, { maxBlockMs, context })
     sessions.add(session)
     socket.once('close', () => sessions.delete(session))
   })
@@ -128,13 +133,22 @@ export async function openConsole(
 
 /** @internal Throws `ROLLCALL_INVALID_ARGUMENT`. */
 export function checkConsoleOptions(options: ConsoleOptions): void {
-  checkOptions(options, ['path', 'maxBlockMs'])
-  const { path, maxBlockMs } = options
+  checkOptions(options, ['path', 'maxBlockMs', 'context'])
+  const { path, maxBlockMs, context } = options
   if (maxBlockMs !== undefined && !(typeof maxBlockMs === 'number' && maxBlockMs > 0))
     throw argumentError('The option maxBlockMs', maxBlockMs, 'must be a number above 0')
   if (path !== undefined && (typeof path !== 'string' || path === '' || path.includes('\0')))
     throw argumentError('The option path', path, 'must be the path of a socket')
+  if (context !== undefined && !isPlainObject(context))
+    throw new RollcallError(
+      'ROLLCALL_INVALID_ARGUMENT',
+      'The option context must be a plain object that gives each value a name, such as { presence }',
+    )
 }
+
+/** Also in a test runner, which has an `Object.prototype` of its own. */
+const isPlainObject = (value: unknown): boolean =>
+  isRecord(value) && Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) === null
 
 function checkOpen({ closed }: Subject): void {
   if (closed) throw new RollcallError('ROLLCALL_CLOSED')

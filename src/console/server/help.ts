@@ -81,10 +81,15 @@ Tab completes the names of services, topics and nodes: try list(' and Tab`
 
 const lineOf = ([usage, summary]: Entry): string => `${usage.padEnd(37)}${summary}`
 
-/** The list of all `globals`, or the text about one, which is given by its value or its name. */
-export function helpText(globals: Readonly<Record<string, unknown>>, topic: unknown): string {
-  const entries = Object.entries(ENTRIES).filter(([name]) => name in globals)
-  if (topic === undefined) return [...entries.map(([, entry]) => lineOf(entry)), FOOT].join('\n')
+/** The list of all `globals` and of the variables of the program, which hide them. Or the text about one, which is given by its value or its name. */
+export function helpText(
+  globals: Readonly<Record<string, unknown>>,
+  ofProgram: readonly string[],
+  topic: unknown,
+): string {
+  const entries = Object.entries(ENTRIES).filter(([name]) => name in globals && !ofProgram.includes(name))
+  const own = ofProgram.map((name) => lineOf([`${name} `, 'from the program']))
+  if (topic === undefined) return [...entries.map(([, entry]) => lineOf(entry)), ...own, FOOT].join('\n')
   const given =
     typeof topic === 'string' ? topic : Object.keys(globals).find((name) => globals[name] === topic)
   const [, entry] = entries.find(([name]) => name === given || name === ALIASES[given ?? '']) ?? []

@@ -32,6 +32,12 @@ interface Client extends TerminalInfo {
   end(how: { readonly failed?: true }): void
 }
 
+/** See `ConsoleOptions`. */
+export interface PromptOptions {
+  readonly maxBlockMs: number
+  readonly context: Readonly<Record<string, unknown>>
+}
+
 /** The JavaScript of one session: its variables, its input, and the errors of its code. */
 export class Prompt implements CallbackOwner {
   readonly terminal: RemoteTerminal
@@ -39,6 +45,7 @@ export class Prompt implements CallbackOwner {
   hasLeft = false
   readonly #subject: Subject
   readonly #client: Client
+  readonly #ofProgram: PromptOptions['context']
   readonly #isScript: boolean
   readonly #evaluator: Evaluator
   readonly #printer: ValuePrinter
@@ -51,7 +58,8 @@ export class Prompt implements CallbackOwner {
   #pasted: string | undefined
   #isLineRunning = false
 
-  constructor(subject: Subject, client: Client, maxBlockMs: number) {
+  constructor(subject: Subject, client: Client, { maxBlockMs, context }: PromptOptions) {
+    this.#ofProgram = context
     this.#subject = subject
     this.#client = client
     this.#isScript = !client.terminal && client.typed !== true
@@ -62,13 +70,17 @@ export class Prompt implements CallbackOwner {
       if (text === 'Invalid REPL keyword\n') this.input.stop()
       client.send(this.#evaluator.withTypedPlaces(withoutPrefix(text)))
     }))
-    this.#commands = new ReplCommands(subject, {
-      get width() {
-        return terminal.isTTY ? terminal.columns : Infinity
+    this.#commands = new ReplCommands(
+      subject,
+      {
+        get width() {
+          return terminal.isTTY ? terminal.columns : Infinity
+        },
+        hasColours: client.colours,
+        print: (text) => this.#print(text),
       },
-      hasColours: client.colours,
-      print: (text) => this.#print(text),
-    })
+      Object.keys(context),
+    )
     this.#names = Object.keys(this.#commands.globals)
     const write = writerFor(this.#names, (value) => this.#printer.print(value))
     const keys = new PassThrough()
@@ -240,6 +252,8 @@ export class Prompt implements CallbackOwner {
     // A `repl` does not catch the errors of microtasks.
     context['queueMicrotask'] = (callback: () => void): void => globalThis.queueMicrotask(guarded(callback))
     for (const each of Object.values(globals)) if (typeof each === 'function') setOwner(each, this)
+    for (const name of Object.keys(this.#ofProgram))
+      defineVariable(context, name, () => this.#ofProgram[name])
   }
 
   /** `.stop` and Ctrl-C end the watches. Without a watch, Ctrl-C works as in every `repl`. */
@@ -278,4 +292,10 @@ export class Prompt implements CallbackOwner {
     this.terminal.write(`${text}\n`)
     this.#repl.displayPrompt(true)
   }
+}
+
+/** It is read at each use, so a getter of the program runs, and may throw, only in a line. An assignment stays in the session. */
+function defineVariable(context: object, name: string, get: () => unknown): void {
+  const set = (value: unknown): void => defineVariable(context, name, () => value)
+  Reflect.defineProperty(context, name, { get, set, configurable: true, enumerable: true })
 }

@@ -106,10 +106,13 @@ function besideNodeEvents(print: () => void): object {
 export class ReplCommands {
   readonly #subject: Subject
   readonly #output: CommandOutput
+  readonly #ofProgram: readonly string[]
   readonly #unsubscribes = new Set<() => void>()
   readonly #awaited = new WeakSet<object>()
 
-  constructor(subject: Subject, output: CommandOutput) {
+  /** @param ofProgram - the names of the option `context`, for `help` */
+  constructor(subject: Subject, output: CommandOutput, ofProgram: readonly string[] = []) {
+    this.#ofProgram = ofProgram
     this.#subject = subject
     this.#output = output
   }
@@ -128,7 +131,7 @@ export class ReplCommands {
       diagnostics: () => viewDiagnostics(subject.diagnostics()),
       events: besideNodeEvents(() => this.#printEvents()),
       metrics: () => this.#slow(printMetrics(subject).then((text) => output.print(text.trimEnd()))),
-      help: (topic?: unknown): void => output.print(helpText(globals, topic)),
+      help: (topic?: unknown): void => output.print(helpText(globals, this.#ofProgram, topic)),
     }
     return globals
   }

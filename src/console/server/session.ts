@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { backgroundClock } from '../../base/time/system.ts'
 import { failureOf, runCommand } from './remote-commands.ts'
-import { Prompt } from './prompt.ts'
+import { Prompt, type PromptOptions } from './prompt.ts'
 import { CLIENT_SCHEMA, encodeMessage, MAX_LINE_LENGTH, MessageReader } from '../message.ts'
 import type { Call, ClientMessage, ConsoleMessage, TerminalInfo } from '../message.ts'
 import type { Subject } from '../subject.ts'
@@ -21,7 +21,7 @@ export class Session {
   readonly #socket: Socket
   readonly #subject: Subject
   readonly #reader = new MessageReader<ClientMessage>(CLIENT_SCHEMA, MAX_LINE_LENGTH)
-  readonly #maxBlockMs: number
+  readonly #options: PromptOptions
   #prompt: Prompt | undefined
   /** Aborts the running command when the client disconnects. */
   #commandAbort: AbortController | undefined
@@ -29,8 +29,8 @@ export class Session {
   #readTimer: ReturnType<typeof backgroundClock.setTimer> | undefined
   #hasEnded = false
 
-  constructor(socket: Socket, subject: Subject, maxBlockMs: number) {
-    this.#maxBlockMs = maxBlockMs
+  constructor(socket: Socket, subject: Subject, options: PromptOptions) {
+    this.#options = options
     this.#socket = socket
     this.#subject = subject
     socket.on('data', (chunk: Buffer) => this.#receive(chunk))
@@ -99,7 +99,7 @@ export class Session {
     const end = (how: object): void => this.#end({ kind: 'bye', by: 'user', text: '', ...how })
     // Tells the client that the process runs, also if its script prints nothing for long.
     send('')
-    this.#prompt = new Prompt(this.#subject, { ...info, send, end }, this.#maxBlockMs)
+    this.#prompt = new Prompt(this.#subject, { ...info, send, end }, this.#options)
   }
 
   #send(message: ConsoleMessage): void {

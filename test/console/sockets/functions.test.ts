@@ -1,11 +1,14 @@
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { openConsole } from '../../../src/console/server/console.ts'
+import { openConsole, type ConsoleOptions } from '../../../src/console/server/console.ts'
+import { startRegistry as startService } from '../../../src/service/start-registry.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
+import { waitFor } from '../../support/wait-for.ts'
 import { makeFolder, runLines, startRegistry, terminal } from '../fixtures.ts'
 
-async function open() {
+async function open(options: ConsoleOptions = {}) {
   const registry = await startRegistry()
-  const { path } = await openConsole(registry, { path: join(await makeFolder(), 'c.sock') })
+  const { path } = await openConsole(registry, { path: join(await makeFolder(), 'c.sock'), ...options })
   return { registry, path }
 }
 
@@ -75,4 +78,64 @@ test('a function of the console hides a global variable of the program, which st
   const { path } = await open()
   expect(await runLines(path, 'typeof doctor\ntypeof metrics\n')).toBe("'function'\n'function'\n")
   expect(globalThis).toMatchObject(own)
+})
+
+test('the objects of the program are variables, which help lists and Tab completes', async () => {
+  const cache = new Map([['a', 1]])
+  const { path } = await open({ context: { cache, metrics: { hits: 3 } } })
+  expect(await runLines(path, "cache.set('b', 2).size\nmetrics.hits\n")).toBe('2\n3\n')
+  expect(cache.get('b')).toBe(2)
+  const help = await runLines(path, 'help()\n')
+  expect(help).toMatch(/^cache +from the program$/m)
+  expect(help).not.toContain('metrics()')
+  const { enter } = terminal(path)
+  await enter('cac\t', 'cache')
+  await enter('.ent\t', 'ries')
+  await enter('\r.clear\r', 'Clearing')
+  await enter('cache.size * 21\r', '42')
+})
+
+test.each(['limit = 2', 'var limit = 2', 'let limit = 2', 'const limit = 2', 'const limit = await 2'])(
+  '%s changes a variable of the program only in its session',
+  async (line) => {
+    const context = { limit: 1 }
+    const { path } = await open({ context })
+    expect(await runLines(path, `${line}\nlimit * 21\n`)).toMatch(/^(2\n)?42\n$/)
+    expect([context.limit, await runLines(path, 'limit\n')]).toEqual([1, '1\n'])
+  },
+)
+
+test('a getter of the program runs at each use, and its error fails only the line', async () => {
+  let reads = 0
+  const context = {
+    get next() {
+      if (++reads > 2) throw new Error('no more')
+      return reads
+    },
+  }
+  const { path } = await open({ context })
+  // In Node 24, `vm` replaces the error by a ReferenceError.
+  expect(await runLines(path, 'next\nnext\nnext\n')).toMatch(/^1\n2\n\w*Error: /)
+  expect(await runLines(path, '6 * 7\n')).toBe('42\n')
+})
+
+test('a program adds an object after startRegistry has returned', async () => {
+  const [path, context] = [join(await makeFolder(), 'c.sock'), {}]
+  await using registry = await startService({
+    cluster: CLUSTER,
+    env: false,
+    signals: false,
+    logger: false,
+    console: { path, context },
+  })
+  await waitFor(async () => expect(await runLines(path, 'typeof own\n')).toBe("'undefined'\n"))
+  Object.assign(context, { own: registry })
+  expect(await runLines(path, 'own === registry\n')).toBe('true\n')
+})
+
+test.each([[new Map()], [[]], ['presence'], [null]])('the context %o is refused', async (context) => {
+  await expect(open({ context: context as never })).rejects.toMatchObject({
+    code: 'ROLLCALL_INVALID_ARGUMENT',
+    message: expect.stringContaining('such as { presence }') as string,
+  })
 })
