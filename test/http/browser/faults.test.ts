@@ -41,6 +41,13 @@ async function startCluster(prepare?: (nodes: Nodes) => Promise<void>): Promise<
 const offerMail = ({ registry, name }: SimNode): string =>
   registry.register({ name: 'Mail', version: '1.2.0', address: `${name}.test:25` }).instance.id
 
+/** The texts of the first tags in cells that are too narrow for them. */
+const cutTags = (driver: PageDriver): Promise<string[]> =>
+  driver.page.evaluate(
+    `[...document.querySelectorAll('[role=cell] .tag:first-child')]
+      .filter((tag) => tag.scrollWidth > tag.clientWidth).map((tag) => tag.textContent)`,
+  )
+
 /** Holds back the requests that pull a lever, until the returned function is called. */
 async function holdPulls(driver: PageDriver, outcome: 'continue' | 'abort'): Promise<() => void> {
   let proceed!: () => void
@@ -91,11 +98,12 @@ describePage('the page tells the truth about faults', (fixture) => {
     c.stall(HOUR_MS)
     await waitFor(async () =>
       expect((await driver.rows('Services')).map((row) => row.slice(0, 3))).toEqual([
-        ['Search', 'only suspected', '0 / 1'],
+        ['Search', 'none ready', '0 / 1'],
         ['Mail', '1 suspected', '1 / 2'],
       ]),
     )
     expect((await driver.text('.counts dd')).split('\n')).toEqual(['1 of 2', '1 of 2', '1 of 3', '3 of 4'])
+    expect(await cutTags(driver)).toEqual([])
 
     for (const [query, found] of [
       ['', ['c', 'b']],
@@ -106,10 +114,8 @@ describePage('the page tells the truth about faults', (fixture) => {
       await driver.go(`#/services/Mail?${query}`, 'Mail')
       await waitFor(async () => expect(await driver.names('Instances')).toEqual(found))
     }
-    const tag = driver.page.getByRole('cell').locator('.tag').first()
-    expect(await tag.textContent()).toBe('suspected')
-    const [box, cell] = [await tag.boundingBox(), await tag.locator('xpath=../..').boundingBox()]
-    expect(box!.x + box!.width).toBeLessThanOrEqual(cell!.x + cell!.width)
+    expect(await driver.text('[role=cell] .tag')).toMatch(/^suspected/)
+    expect(await cutTags(driver)).toEqual([])
 
     const question = await review(url, `instance=${encodeURIComponent(working)}`)
     await waitFor(async () =>

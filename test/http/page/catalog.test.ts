@@ -78,17 +78,24 @@ test.each([
 })
 
 test.each([
-  [{ suspicion: 'unanswered' }, 'only suspected'],
-  // A freeze keeps its instances.
-  [{ status: 'down', reason: 'refused' }, 'none ready'],
-] as const)(
-  'a service whose only node is %j is red, and so is the question before it is taken out',
-  (belief, text) => {
-    const only = servicesOf([instance({ name: 'Mail' })], [], [node(belief)], [])
-    expect(only[0]?.health).toEqual({ tone: 'bad', text })
+  ['is suspected', [node({ suspicion: 'unanswered' })], false],
+  ['is down under a freeze', [node({ status: 'down', reason: 'refused' })], true],
+  ['has left under a freeze', [], true],
+])(
+  'a service whose only node %s is red, and so is the question before it is taken out',
+  (_, nodes, isFrozen) => {
+    const only = servicesOf([instance({ name: 'Mail' })], [], nodes, [], isFrozen)
+    expect(only[0]?.health).toEqual({ tone: 'bad', text: 'none ready' })
     expect(impactOf(specOf('out-of-service', { service: 'Mail' }), only)?.isGrave).toBe(true)
   },
 )
+
+test.each([
+  ['that the page has not read yet', 'n9', false],
+  ['of a lever, under a freeze', 'lever:5d41402a', true],
+])('an instance on a node %s is ready', (_, id, isFrozen) => {
+  expect(servicesOf([instance({ node: id })], [], [], [], isFrozen)[0]?.health.tone).toBe('good')
+})
 
 test('versions are ordered by their numbers, and a pre-release comes before its release', () => {
   const ordered = ['1.9.0', '1.10.0-rc.2', '1.10.0-rc.10', '1.10.0', '2.0.0']

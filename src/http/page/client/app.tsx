@@ -37,8 +37,8 @@ export function App({
   const [levers, refreshLevers] = useLevers(api, status)
   const unavailable = status?.unavailable.map(({ name }) => name) ?? []
   const services = useMemo(
-    () => instances && nodes && servicesOf(instances, stale, nodes, unavailable),
-    [instances, stale, nodes, unavailable.join('\n')],
+    () => instances && nodes && servicesOf(instances, stale, nodes, unavailable, status?.frozen),
+    [instances, stale, nodes, unavailable.join('\n'), status?.frozen],
   )
   const alerts = {
     Services: services?.filter(({ health }) => health.tone === 'bad').length,

@@ -22,20 +22,25 @@ export interface Service {
   readonly health: { readonly tone: Tone; readonly text: string }
 }
 
+/** Such an instance has no node. */
+export const isAddedByLever = ({ node }: Instance): boolean => node.startsWith('lever:')
+
 /** All services, sorted by name. Cost: one pass over the instances, and one sort of the names. */
 export function servicesOf(
   instances: readonly Instance[],
   stale: readonly Instance[],
   nodes: readonly NodeInfo[],
   unavailable: readonly string[],
+  isFrozen = false,
 ): Service[] {
   const nodesById = new Map(nodes.map((node) => [node.id, node]))
   const hidden = new Map(stale.map((instance) => [instance.id, instance]))
   const byName = new Map<string, InstanceRow[]>(unavailable.map((name) => [name, []]))
   const add = (instance: Instance, isStale: boolean, isHidden: boolean): void => {
     const node = nodesById.get(instance.node)
-    // Under a freeze, the instances of a node stay listed after it has gone down.
-    const isDown = isHidden || node?.status === 'down'
+    // Under a freeze, the instances of a node stay listed after it has gone down or left.
+    const hasLeft = isFrozen && node === undefined && !isAddedByLever(instance)
+    const isDown = isHidden || hasLeft || node?.status === 'down'
     const nodeName = nodeLabel(instance.node, node?.name || instance.nodeName)
     const row = { instance, nodeName, doubt: isDown ? 'down' : node?.suspicion, isStale }
     const rows = byName.get(instance.name)
@@ -74,7 +79,6 @@ function healthOf(rows: readonly InstanceRow[]): Service['health'] {
   const others = rows.length - usable
   if (usable > 0)
     return { tone: 'warn', text: `${number(others)} ${others === suspected ? 'suspected' : 'not ready'}` }
-  if (suspected > 0) return { tone: 'bad', text: 'only suspected' }
   return { tone: 'bad', text: rows.some(({ isStale }) => isStale) ? 'only stale' : 'none ready' }
 }
 

@@ -1,7 +1,14 @@
 import type { VNode } from 'preact'
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks'
 import type { CallOptions } from '../../../../registry/api/types.ts'
-import { compareVersions, GRAVITY, stateOf, toneOfState, type InstanceRow } from '../data/catalog.ts'
+import {
+  compareVersions,
+  GRAVITY,
+  isAddedByLever,
+  stateOf,
+  toneOfState,
+  type InstanceRow,
+} from '../data/catalog.ts'
 import { isFiltering, rowMatcher } from '../data/filter.ts'
 import { compareText, counted, dayAndTime, number } from '../data/format.ts'
 import { hrefOf } from '../data/route.ts'
@@ -44,7 +51,7 @@ const COLUMNS: readonly Column<InstanceRow>[] = [
   {
     title: 'State',
     width: '3fr',
-    narrow: '7.2rem',
+    narrow: '8.8rem',
     cell: (row) => <State row={row} />,
     compare: (a, b) => gravityOf(a) - gravityOf(b),
   },
@@ -201,7 +208,7 @@ function Details({
               ],
               [
                 'Node',
-                instance.node.startsWith('lever:') ? (
+                isAddedByLever(instance) ? (
                   'none: a lever has added it'
                 ) : (
                   <NodeLink id={instance.node} name={row.nodeName} />

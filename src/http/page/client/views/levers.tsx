@@ -134,12 +134,13 @@ export function LeversView(): VNode {
             <ul class="levers">
               {levers.value.map((lever) => (
                 <li key={lever.id}>
-                  <LeverText lever={lever} survey={survey} />
+                  <LeverText lever={lever} />
                   {adminToken !== '' && (
                     <button type="button" onClick={() => release(lever)}>
                       Release…
                     </button>
                   )}
+                  {isForCluster(lever) && <Obeying author={lever.by.id} survey={survey} />}
                 </li>
               ))}
             </ul>
@@ -213,13 +214,7 @@ function Review({ draft, survey }: { readonly draft: Draft; readonly survey: Rea
   )
 }
 
-function LeverText({
-  lever,
-  survey,
-}: {
-  readonly lever: Lever
-  readonly survey: Reading<Examination>
-}): VNode {
+function LeverText({ lever }: { readonly lever: Lever }): VNode {
   const { reason, by, at, until } = lever
   const left = Math.max(0, until - usePage().status.at)
   return (
@@ -234,7 +229,6 @@ function LeverText({
         Pulled by <bdi>{nodeLabel(by.id, by.name)}</bdi> at {timeOfDay(at)}, {whereOf(lever)}. Ends in{' '}
         {duration(left)}.
       </p>
-      {isForCluster(lever) && <Obeying author={by.id} survey={survey} />}
     </div>
   )
 }

@@ -41,7 +41,7 @@ const COLUMNS: readonly Column<Service>[] = [
   {
     title: 'Health',
     width: '2.9fr',
-    narrow: '9rem',
+    narrow: '9.8rem',
     cell: (service) => <Health service={service} />,
     compare: (a, b) => GRAVITY[a.health.tone] - GRAVITY[b.health.tone],
   },
