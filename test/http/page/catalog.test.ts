@@ -8,7 +8,7 @@ import {
 } from '../../../src/http/page/client/data/catalog.ts'
 import { filterServices } from '../../../src/http/page/client/data/filter.ts'
 import { dayAndTime, duration } from '../../../src/http/page/client/data/format.ts'
-import { impactOf, specOf } from '../../../src/http/page/client/data/lever-kinds.ts'
+import { describeLever, impactOf, specOf } from '../../../src/http/page/client/data/lever-kinds.ts'
 import { hrefOf, parseRoute } from '../../../src/http/page/client/data/route.ts'
 import { instance, node } from './sample-data.ts'
 
@@ -95,6 +95,32 @@ test.each([
   ['of a lever, under a freeze', 'lever:5d41402a', true],
 ])('an instance on a node %s is ready', (_, id, isFrozen) => {
   expect(servicesOf([instance({ node: id })], [], [], [], isFrozen)[0]?.health.tone).toBe('good')
+})
+
+test('only a lever that leaves a service without a ready instance is grave', () => {
+  const mixed = servicesOf(
+    [instance({ id: '1', name: 'Mail' }), instance({ id: '2', name: 'Mail', node: 'n2', state: 'unready' })],
+    [],
+    [node()],
+    [],
+  )
+  expect(impactOf(specOf('out-of-service', { node: 'n2' }), mixed)?.isGrave).toBe(false)
+  expect(impactOf(specOf('out-of-service', { node: node().id }), mixed)).toEqual({
+    text: 'It takes out 1 ready instance. Mail will have no ready instance.',
+    isGrave: true,
+  })
+  expect(impactOf(specOf('shift', { service: 'Mail', percent: '0' }), mixed)).toBeUndefined()
+})
+
+test.each([
+  [{ instance: '1' }, 'Mail 1.2.0 on post-1 at a:1'],
+  [{ instance: '2', service: 'Mail' }, 'Mail 2.0.0 on post-2'],
+  [{ instance: '2', service: 'Old' }, 'service Old, instance 2 (not found)'],
+  [{ node: node().id }, 'node post-1'],
+  [{ node: 'n9' }, 'node n9'],
+])('out-of-service for %j is described as: %s', (values, text) => {
+  const description = describeLever(specOf('out-of-service', values), { services, nodes: [node()] })
+  expect(description).toBe(`Take out of service: ${text}`)
 })
 
 test('versions are ordered by their numbers, and a pre-release comes before its release', () => {
