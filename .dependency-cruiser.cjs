@@ -19,7 +19,7 @@ const INTERNALS = '^src/tracker/internals\\.ts$'
 const USERS_OF_INTERNALS = [
   '^src/tracker/(tracker|local-node|log/(tracker-log|alone-warning))\\.ts$',
   '^src/(registry/create-registry|presence/presence)\\.ts$',
-  '^src/(console/server/console|grpc/load-balancer|presence/postgres/marks|registry/registration/(handle|registrations|serving)|service/(serve|wait-report))\\.ts$',
+  '^src/(grpc/load-balancer|presence/postgres/marks|registry/registration/(handle|registrations|serving)|service/(serve|wait-report))\\.ts$',
 ]
 
 const only = (from, allowed) => ({
@@ -86,7 +86,7 @@ module.exports = {
       '^(node:)?(fs|net|dns|os|path|crypto|events|stream/consumers|timers|worker_threads)(/promises)?$',
     ]),
     only('opentelemetry', [
-      '^src/metrics/(definitions|naming|reading)\\.ts$',
+      '^src/metrics/(definitions|naming|reading|samples)\\.ts$',
       '^src/tracker/tracker\\.ts$',
       REGISTRY_API,
       '^node_modules/@opentelemetry/api/',

@@ -40,8 +40,6 @@ export interface TrackerInternals {
   readonly has: (topic: string, key: string) => boolean
   /** Number of different keys in `list`. Cost: O(1). */
   readonly countKeys: (topic: string) => number
-  /** Closes `dependent` with the tracker, and makes `close` wait for it. Returns a function that ends this. */
-  readonly attach: (dependent: { close(): Promise<void> }) => () => void
   /** Calls back now, or after the events that are being dispatched. The callback must not throw. */
   readonly afterEvents: (callback: () => void) => void
 }

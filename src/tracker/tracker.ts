@@ -100,7 +100,6 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
       nodeInfo: (node) => known.directory.infoOf(node),
       has: (topic, key) => known.replica.has(topic, key),
       countKeys: (topic) => known.replica.countKeys(topic),
-      attach: (dependent) => this.attach(dependent),
       afterEvents: (callback) => this.#events.push(guarded(callback)),
     }
   }
