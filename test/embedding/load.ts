@@ -12,6 +12,8 @@ export async function startLoad(machine: Machine, call = 'POST Billing /pay', ru
     state,
     /** Begins the calls that `HOLD_CALLS` holds back. */
     begin: () => machine.run(`kill -USR2 ${pid}`),
+    /** Ends the process. `expectNoLoss` leaves its node in the cluster. */
+    kill: () => machine.run(`kill -KILL ${pid}`),
     /** Waits until so many instances are ready and so many have gone, and then for some answers. */
     async sees(ready: number, gone = 0) {
       await expect.poll(() => [state().ready, state().gone.length]).toEqual([ready, gone])

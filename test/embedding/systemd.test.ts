@@ -102,6 +102,8 @@ test('the unit of examples/deploy starts, restarts without a failed call, and fi
   await second.run('systemctl restart billing')
   expect(await upNodes(second)).toContain((await upNodes(first))[0])
 
+  // The caller lists no administrator. It would ignore the lever, and the command would exit with 1.
+  await load.kill()
   const variable = await first.run(`cd /opt/billing; ${recipe('rollcall-admin.service')}`)
   await first.run('systemctl restart billing')
   await second.run(`echo '${variable}' >>/etc/billing/env
