@@ -59,7 +59,7 @@ module.exports = {
   forbidden: [
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
     only('base', [
-      '^(node:)?(async_hooks|events|net|os|perf_hooks|timers|util|worker_threads)$',
+      '^(node:)?(async_hooks|events|http|http2|net|os|perf_hooks|timers|util|worker_threads)$',
       '^node_modules/denque/',
     ]),
     only('core', []),
@@ -75,7 +75,7 @@ module.exports = {
       '^src/core/',
       '^src/tracker/',
       '^src/health/',
-      '^(node:)?(diagnostics_channel|events|http|http2|net|tls)$',
+      '^(node:)?(diagnostics_channel|events|http|net|tls)$',
       '^node_modules/(@types/)?semver/',
     ]),
     ...REGISTRY_FOLDERS.map(downwards),
@@ -143,7 +143,7 @@ module.exports = {
     only('service', [
       REGISTRY_API,
       '^src/(create|create-options|core/json|health/(types|describe-failure)|console/server/console)\\.ts$',
-      '^src/registry/(definition/(definition|local-addresses)|registration/(handle|observation|drain)|lifecycle/options)\\.ts$',
+      '^src/registry/(definition/(definition|local-addresses)|registration/(handle|observation|drain-options|grpc-server)|lifecycle/(lifecycle|options))\\.ts$',
       '^src/tracker/(log/(logger|join-progress)|monitors/follow)\\.ts$',
       '^src/(fetch|settings|optional-packages)/',
       '^(node:)?(child_process|crypto|events|http|net|os|path|util)$',
@@ -176,7 +176,7 @@ module.exports = {
       '^(node_modules/(preact|eventsource-parser)/|src/tracker/diagnostics/diagnostics\\.ts$)',
       '^src/registry/balance/lever-shares\\.ts$',
       REGISTRY_API,
-      '^src/registry/(forwarded-events|lookup/query|definition/definition|registration/(drain|handle))\\.ts$',
+      '^src/registry/(forwarded-events|lookup/query|definition/definition|registration/(drain-options|handle))\\.ts$',
       '^src/tracker/(ports|types|monitors/monitor)\\.ts$',
       '^node_modules/@humanwhocodes/momoa/',
       '^(node:)?(buffer|crypto|http|net|timers/promises|util)$',

@@ -6,7 +6,7 @@ import { PRESENCE_DEFAULTS } from '../src/presence/options.ts'
 import { PROXY_DEFAULTS } from '../src/proxy/options.ts'
 import { LOOKUP_DEFAULTS } from '../src/registry/lookup/query.ts'
 import { REGISTRY_DEFAULTS } from '../src/registry/options.ts'
-import { DRAIN_DEFAULTS } from '../src/registry/registration/drain.ts'
+import { DRAIN_DEFAULTS } from '../src/registry/registration/drain-options.ts'
 import { TRACKER_DEFAULTS } from '../src/tracker/options.ts'
 import { MESH_DEFAULTS, NODE_DEFAULTS } from '../src/transports/libp2p/options.ts'
 import { membersOf, type Documented } from './doc-comments.ts'
@@ -97,7 +97,7 @@ const nodeDefaults = {
 
 const start = [
   ...from('service/start-registry', 'StartRegistryOptions'),
-  ...pick(from('registry/registration/drain', 'DrainOptions'), ['graceMs', 'settleMs', 'until']),
+  ...pick(from('registry/registration/drain-options', 'DrainOptions'), ['graceMs', 'settleMs', 'until']),
   ...pick(from('registry/lifecycle/options', 'ShutdownOptions'), ['after']),
 ]
 const serve = [

@@ -31,7 +31,7 @@ export type {
 export type { LookupOutcome } from './registry/lookup/lookup-counts.ts'
 export { REGISTRY_DEFAULTS } from './registry/options.ts'
 export type { RegistryBehaviour, RegistryOptions, ReloadOptions } from './registry/options.ts'
-export type { DrainOptions } from './registry/registration/drain.ts'
+export type { DrainOptions } from './registry/registration/drain-options.ts'
 export type { RegisterOptions } from './registry/registration/registrations.ts'
 export type { RegistryDiagnostics } from './registry/diagnostics.ts'
 export type { Registry } from './registry/registry.ts'

@@ -20,16 +20,16 @@ export function inThisContext<Value>(listener: (value: Value) => void): (value: 
   return (value) => context.runInAsyncScope(listener, undefined, value)
 }
 
-/** Tells the code that some work has started, also through timers and promises, from all other code. */
-export class Scope {
-  readonly #storage = new AsyncLocalStorage<true>()
+/** Tells which piece of work has started the present code, also through timers and promises. */
+export class Scope<Work> {
+  readonly #storage = new AsyncLocalStorage<Work>()
 
-  get isInside(): boolean {
-    return this.#storage.getStore() === true
+  get current(): Work | undefined {
+    return this.#storage.getStore()
   }
 
-  run<Result>(work: () => Result): Result {
-    return this.#storage.run(true, work)
+  run<Result>(work: Work, start: () => Result): Result {
+    return this.#storage.run(work, start)
   }
 
   /** Call it when the work has finished, because a storage in use slows all promises before Node 24. */

@@ -25,7 +25,7 @@ import type { Exit } from './exit.ts'
 import type { Printer } from './printer.ts'
 import { pullLevers, releaseLevers } from './pull-levers.ts'
 import { splitTargets, valuesOf, type CallNode } from './targets.ts'
-import { firstSignal } from '../base/signals.ts'
+import { firstSignal } from '../base/stop/signals.ts'
 
 /** A command for a console. */
 export interface ConsoleQuery {

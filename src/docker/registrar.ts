@@ -113,7 +113,7 @@ export class Registrar extends Emitter<RegistrarEvents> implements Disposable {
       this.close()
       return this.#ended
     }
-    this.#ended = this.#containers.run().then(registry.attach({ drain: end, close: end }))
+    this.#ended = this.#containers.run().then(registry.attach({ close: end }))
   }
 
   /** Ends all its registrations, and stops following the engine. The containers are not touched. Idempotent. */

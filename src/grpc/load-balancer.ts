@@ -7,7 +7,6 @@ import { endpointOf } from '../registry/definition/address.ts'
 import { Connection } from './connection.ts'
 import type { GrpcTarget } from './target.ts'
 import { WaitingPicks } from './waiting-picks.ts'
-import { internalsOf } from '../tracker/internals.ts'
 
 /** What the resolver tells the policy. An endpoint of grpc-js has no attributes for zones or weights, so the policy asks the registry. */
 export interface InstanceSource {
@@ -109,7 +108,7 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
     // No further snapshot would wake a call that waits.
     if (source?.registry.lifecycle.allowsCalls !== true)
       return new experimental.UnavailablePicker({ details: 'The registry is closed' }).pick(args)
-    const { thaw } = internalsOf(source.registry.tracker)
+    const { thaw } = source.registry.local
     if (thaw.pauses > this.#pauses) {
       const resume = (): void => {
         this.#pauseTimer = undefined

@@ -19,7 +19,7 @@ export interface HttpHandler {
 
 /**
  * Creates the HTTP API of a registry as a request listener. Without `readToken` or `allowAnyone`, it refuses a read without a
- * token that arrives beyond loopback.
+ * token that arrives beyond loopback. Its event streams end when `registry.stopping` aborts.
  *
  * Throws `ROLLCALL_INVALID_ARGUMENT`, and `ROLLCALL_CLOSED` when the registry is closed.
  *
@@ -30,7 +30,15 @@ export function httpHandler(registry: Registry, options: HttpOptions = {}): Http
   const api = createApi(registry, resolveHttpOptions(options))
   const handle = (request: IncomingMessage, response: ServerResponse, next?: Next): void =>
     api.handle(request, response, next)
-  return Object.assign(handle, { close: () => api.close() })
+  // A shutdown waits for the responses of the program's server, and a stream would never end.
+  const endStreams = (): void => api.endStreams()
+  if (registry.stopping.aborted) endStreams()
+  registry.stopping.addEventListener('abort', endStreams)
+  const close = (): void => {
+    registry.stopping.removeEventListener('abort', endStreams)
+    api.close()
+  }
+  return Object.assign(handle, { close })
 }
 
 /** Throws as `httpHandler`. */

@@ -102,6 +102,11 @@ export class HttpApi {
     }
   }
 
+  /** Ends the streams, and refuses new ones. The other routes still answer. Idempotent. */
+  endStreams(): void {
+    this.#streams.close()
+  }
+
   /** Idempotent. */
   close(): void {
     this.#registry.tracker.off('close', this.#end)

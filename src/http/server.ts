@@ -4,7 +4,8 @@ import type { AddressInfo } from 'node:net'
 import { RollcallError } from '../base/errors.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Clock } from '../base/time/clock.ts'
-import { setDeadline } from '../base/time/deadline.ts'
+import { finishWithin } from '../base/stop/participant.ts'
+import { ServerCloser } from '../base/stop/server-closer.ts'
 import { limitConnections } from './connection-limits.ts'
 import type { HttpApi } from './http-api.ts'
 import { createApi } from './handler.ts'
@@ -112,6 +113,7 @@ class ListeningServer implements HttpServer {
   readonly url: string
   readonly port: number
   readonly #parts: Parts
+  readonly #closer: ServerCloser
   readonly #detach: () => void
   #closing: Promise<void> | undefined
 
@@ -120,6 +122,7 @@ class ListeningServer implements HttpServer {
     this.url = `http://${family === 'IPv6' ? `[${address}]` : address}:${port}`
     this.port = port
     this.#parts = parts
+    this.#closer = new ServerCloser(parts.server)
     this.#detach = parts.registry.attach({ close: () => this.close() })
   }
 
@@ -133,12 +136,8 @@ class ListeningServer implements HttpServer {
   }
 
   async #close(): Promise<void> {
-    const { api, server, clock } = this.#parts
-    const closed = new Promise<void>((resolve) => server.close(() => resolve()))
-    api.close()
-    const timer = setDeadline(clock, () => server.closeAllConnections(), CLOSE_GRACE_MS)
-    await closed
-    timer.cancel()
+    this.#parts.api.close()
+    await finishWithin(this.#closer, this.#parts.clock, CLOSE_GRACE_MS)
     this.#detach()
   }
 }

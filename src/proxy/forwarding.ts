@@ -31,7 +31,6 @@ type Controller = Dispatcher.DispatchController
 export interface ForwardingContext {
   readonly options: ResolvedProxyOptions
   readonly caller: Caller
-  readonly isClosing: () => boolean
   /** Called once for each request. `status` is undefined if the client got none. */
   readonly onEnd: (forwarding: Forwarding, status: number | undefined, error: Error | undefined) => void
 }
@@ -237,8 +236,7 @@ export class Forwarding implements CallHandler {
     // The rest of a body would be in the way of the next request.
     const isEarly = hasBody(this.request) && !this.request.readableEnded
     if (isEarly) closeAfterUpload(this.request)
-    const isLast = isEarly || this.#context.isClosing()
-    this.#response.writeHead(status, isLast ? { connection: 'close', ...headers } : headers)
+    this.#response.writeHead(status, isEarly ? { connection: 'close', ...headers } : headers)
   }
 
   #end(status: number | undefined, error?: Error): void {

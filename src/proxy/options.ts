@@ -1,4 +1,4 @@
-import { KEEP_ALIVE_MS } from '../base/idle-connections.ts'
+import { KEEP_ALIVE_MS } from '../base/stop/server-closer.ts'
 import { BlockList, isIP } from 'node:net'
 import { CALLER_FIELDS, resolveCallerOptions, type CallerOptions } from '../fetch/options.ts'
 import { checkGiven, checkOptions } from '../registry/api/check.ts'

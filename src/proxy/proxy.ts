@@ -9,10 +9,10 @@ import { hasBody } from '../http/requests/body.ts'
 import { checkGiven, checkOptions, checkRegistry } from '../registry/api/check.ts'
 import { numberFault } from '../registry/definition/validation.ts'
 import type { Registry } from '../registry/registry.ts'
-import { IdleConnections } from '../base/idle-connections.ts'
+import { describeLost, finishWithin, type Lost, type Participant } from '../base/stop/participant.ts'
+import { ServerCloser } from '../base/stop/server-closer.ts'
 import { warn } from '../tracker/log/logger.ts'
 import { Emitter } from '../base/emitter.ts'
-import { setDeadline } from '../base/time/deadline.ts'
 import { systemClock } from '../base/time/system.ts'
 import { MAX_TIMER_MS } from '../base/validation.ts'
 import { Forwarding, type ForwardingContext } from './forwarding.ts'
@@ -124,8 +124,7 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
   readonly #context: ForwardingContext
   /** The connections of clients, each with its running requests. */
   readonly #connections = new Map<Socket, Set<Forwarding>>()
-  readonly #idleConnections: IdleConnections
-  readonly #detach: () => void
+  readonly #participant: Participant
   #table: RouteTable
   #closing: Promise<void> | undefined
 
@@ -137,11 +136,9 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
     this.#registry = registry
     this.#server = server
     this.#table = table
-    this.#idleConnections = new IdleConnections(server)
     this.#context = {
       options,
       caller: new Caller(registry, options.caller),
-      isClosing: () => this.#closing !== undefined,
       onEnd: (...ended) => this.#ended(...ended),
     }
     server.on('connection', (socket) => this.#accept(socket))
@@ -152,7 +149,21 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
     server.on('error', (error) =>
       process.emitWarning(`The proxy cannot accept a connection: ${error.message}`),
     )
-    this.#detach = registry.attach({ drain: (graceMs) => this.close({ graceMs }), close: () => this.close() })
+    const closer = new ServerCloser(server)
+    const ended = closer.closed.then(() => this.#context.caller.close())
+    this.#participant = {
+      isLast: true,
+      finish() {
+        closer.begin()
+        return closer.finish().then(() => ended)
+      },
+      cut: () => asProxied(closer.cut()),
+    }
+    const removals = [
+      registry.lifecycle.drain.add(this.#participant),
+      registry.attach({ close: () => this.close() }),
+    ]
+    void ended.then(() => removals.forEach((remove) => remove()))
   }
 
   /** Replaces all routes. Running requests keep their route. Throws as `serveProxy`, and then changes nothing. */
@@ -162,33 +173,21 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
 
   /**
    * Accepts no more connections, and lets the running requests end. After `graceMs` (default 10,000) it closes what is left, such
-   * as WebSockets. Idempotent. Throws `ROLLCALL_INVALID_ARGUMENT`.
+   * as WebSockets, and warns. Idempotent. Throws `ROLLCALL_INVALID_ARGUMENT`.
    */
   close(options: { readonly graceMs?: number | undefined } = {}): Promise<void> {
     checkOptions(options, ['graceMs'])
     checkGiven('graceMs', options.graceMs, (ms) => numberFault(ms, 0, MAX_TIMER_MS))
-    return (this.#closing ??= this.#drain(options.graceMs ?? GRACE_MS))
+    const { graceMs = GRACE_MS } = options
+    return (this.#closing ??= finishWithin(this.#participant, systemClock, graceMs, (lost) => {
+      const what = describeLost([lost])
+      if (what !== undefined)
+        warn(this.#registry.tracker, `graceMs (${graceMs} ms) has passed, so the proxy cuts ${what}`)
+    }))
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
-  }
-
-  async #drain(graceMs: number): Promise<void> {
-    const endSweep = this.#idleConnections.sweep()
-    const closeAll = (): void => {
-      const count = [...this.#connections.values()].reduce((sum, { size }) => sum + size, 0)
-      const what = count === 1 ? '1 open request or WebSocket' : `${count} open requests or WebSockets`
-      const line = `graceMs (${graceMs} ms) has passed, so the proxy cuts ${what}. Raise graceMs if they need more time`
-      if (count > 0 && this.#registry.lifecycle.state === 'draining') warn(this.#registry.tracker, line)
-      for (const socket of this.#connections.keys()) socket.destroy()
-    }
-    const deadline = setDeadline(systemClock, closeAll, graceMs)
-    await new Promise((resolve) => this.#server.close(resolve))
-    endSweep()
-    deadline.cancel()
-    await this.#context.caller.close()
-    this.#detach()
   }
 
   #accept(socket: Socket): void {
@@ -256,6 +255,12 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
     })
   }
 }
+
+/** The advice for a server does not fit, because the program cannot end these. */
+const asProxied = ({ requests = 0, unread = 0, streams = 0, upgrades = 0 }: Lost): Lost => ({
+  proxied: requests + unread + streams,
+  tunnels: upgrades,
+})
 
 const asksForWebSocket = (request: IncomingMessage): boolean =>
   request.method === 'GET' && request.headers.upgrade?.toLowerCase() === 'websocket' && !hasBody(request)

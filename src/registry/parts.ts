@@ -6,6 +6,7 @@ import type { RegistryNode } from './api/node.ts'
 import { CallTracker } from './balance/call-tracker.ts'
 import { Dependents } from './lifecycle/dependents.ts'
 import { Lifecycle } from './lifecycle/lifecycle.ts'
+import { StopRequests } from './lifecycle/stop-requests.ts'
 import { Lookups } from './lookup/lookups.ts'
 import type { QueryContext } from './lookup/query.ts'
 import { Announcer } from './observers/announcer.ts'
@@ -19,6 +20,7 @@ import { UnavailableServices } from './operations/journal/unavailable.ts'
 import { LeverDesk } from './operations/levers/lever-desk.ts'
 import { Overlay } from './operations/levers/overlay.ts'
 import type { ResolvedRegistryBehaviour } from './options.ts'
+import { Drain } from './registration/drain.ts'
 import { Registrations } from './registration/registrations.ts'
 import { Authorizer } from './stages/authorizer.ts'
 import { Line } from './stages/line.ts'
@@ -40,6 +42,7 @@ export class RegistryParts {
   readonly registrations: Registrations
   readonly dependents: Dependents
   readonly lifecycle: Lifecycle
+  readonly stopRequests: StopRequests
   readonly journal: Journal
   readonly unavailable: UnavailableServices
   readonly levers: LeverDesk
@@ -84,9 +87,11 @@ export class RegistryParts {
     this.watches = new Watches(core)
     this.announcer = new Announcer(core)
     this.dependents = new Dependents(tracker)
+    const drain = new Drain(clock, log)
     const registrations = (this.registrations = new Registrations({
       ...options,
       ...local,
+      drain,
       isNodeReady: () => readiness.unreadyReason === undefined,
       incarnation: () => this.incarnation,
       probeFailed: (instance, run, isVerdict) => {
@@ -102,11 +107,14 @@ export class RegistryParts {
       tracker,
       clock,
       log,
+      drain,
       registrations,
       dependents: this.dependents,
       leave: (reason) => this.#leave(reason),
       forget: () => this.#forget(),
+      beforeEnd: () => this.stopRequests.dropIdleListeners(),
     })
+    this.stopRequests = new StopRequests(this.lifecycle, registrations, clock)
 
     const journal = (this.journal = new Journal(core))
     const unavailable = (this.unavailable = new UnavailableServices(index, clock))

@@ -1,5 +1,3 @@
-import type { Server } from 'node:net'
-import type { HealthOptions } from '../health/types.ts'
 import { LOGGERS } from '../tracker/log/logger.ts'
 import { keyOfVersion, shareClass } from '../base/copies.ts'
 import { RollcallError } from '../base/errors.ts'
@@ -25,6 +23,7 @@ import type {
 import type { Dependent } from './lifecycle/dependents.ts'
 import type { Lifecycle } from './lifecycle/lifecycle.ts'
 import type { ShutdownOptions } from './lifecycle/options.ts'
+import type { StopRequests } from './lifecycle/stop-requests.ts'
 import type { CachedResolver, CachedResolverOptions } from './lookup/cached-resolver.ts'
 import type { Lookups } from './lookup/lookups.ts'
 import type {
@@ -39,7 +38,7 @@ import type {
 import { splitReloadOptions, type ReloadOptions, type ResolvedRegistryBehaviour } from './options.ts'
 import { RegistryParts } from './parts.ts'
 import type { RegistrationHandle } from './registration/handle.ts'
-import type { RegisterOptions } from './registration/registrations.ts'
+import type { RegisterOptions, ServedOptions } from './registration/registrations.ts'
 import { subscribe, type ServiceEvent } from './subscription.ts'
 import type { CallOptions, Instance, ServiceDefinition, ServiceRef, ServiceSpec } from './api/types.ts'
 import type { ServiceWatch, WatchOptions } from './api/watches.ts'
@@ -88,7 +87,7 @@ export class Registry extends Emitter<RegistryEvents> {
    * offers nothing, and at `close`. End streams and queue consumers by it. It can have any number of listeners.
    */
   get stopping(): AbortSignal {
-    return this.#parts.lifecycle.stopping
+    return this.#parts.lifecycle.drain.stopping
   }
 
   /** @internal */
@@ -104,6 +103,11 @@ export class Registry extends Emitter<RegistryEvents> {
   /** @internal */
   get lifecycle(): Lifecycle {
     return this.#parts.lifecycle
+  }
+
+  /** @internal */
+  get stopRequests(): StopRequests {
+    return this.#parts.stopRequests
   }
 
   /** @internal */
@@ -198,8 +202,8 @@ export class Registry extends Emitter<RegistryEvents> {
   }
 
   /** @internal See `Registrations.serve`. */
-  registerServed(definition: ServiceDefinition, server: Server, health?: HealthOptions): RegistrationHandle {
-    return this.#parts.registrations.serve(definition, server, health)
+  registerServed(definition: ServiceDefinition, options: ServedOptions): RegistrationHandle {
+    return this.#parts.registrations.serve(definition, options)
   }
 
   /** @internal For people. Undefined unless this node is still joining. */
@@ -429,10 +433,11 @@ export class Registry extends Emitter<RegistryEvents> {
    *
    * With `signals`, it starts at the first signal. Afterwards that signal stops the process, unless the program listens for
    * it too, which the package `signal-exit` does not count as. The code that awaits it first runs up to its next real wait.
-   * A repeat within a second is the same stop. A later one stops the process at once.
+   * The listeners of `exit` run last. A repeated SIGTERM changes nothing, and under pm2 no repeated signal does. Another signal
+   * stops the process at once, if it comes over a second after the first.
    */
   shutdown(options: ShutdownOptions = {}): Promise<void> {
-    return this.#parts.lifecycle.shutdown(options)
+    return this.#parts.stopRequests.shutdown(options)
   }
 
   /**
@@ -443,7 +448,12 @@ export class Registry extends Emitter<RegistryEvents> {
     return this.#parts.dependents.add(dependent)
   }
 
-  /** Leaves the cluster, ends every registration, and refuses new calls. Idempotent. Never rejects. */
+  /**
+   * Leaves the cluster, ends every registration, and refuses new calls. Idempotent. Never rejects.
+   *
+   * It then waits for each `after` that was given to `startRegistry` or `shutdown`, for at most 10 s or the longest `graceMs`.
+   * It does not wait during a shutdown, nor in a handler of `serve` that has yet to answer.
+   */
   close(): Promise<void> {
     return this.#parts.lifecycle.close()
   }

@@ -1,9 +1,12 @@
-import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
-import { inspect, types } from 'node:util'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { inspect } from 'node:util'
 import { isError } from '../base/realms.ts'
-import { isRecord, printValue } from '../base/validation.ts'
+import { hasMethods, isRecord, printValue } from '../base/validation.ts'
 
 export type Handler = (request: IncomingMessage, response: ServerResponse) => unknown
+
+/** Returns a promise while the handler is still running. It never rejects. */
+export type GuardedHandler = (request: IncomingMessage, response: ServerResponse) => Promise<void> | undefined
 
 const ADAPT =
   'It must answer through its second argument. Adapt a handler in the style of fetch, such as app.fetch of Hono, with getRequestListener of @hono/node-server'
@@ -20,7 +23,7 @@ export function guardedHandler(
   handler: Handler,
   service: string,
   log: (line: string) => void,
-): RequestListener {
+): GuardedHandler {
   const who = `the handler of ${JSON.stringify(service)}`
   let hasExplained = false
   return (request, response) => {
@@ -39,11 +42,12 @@ export function guardedHandler(
     }
     try {
       const result = handler(request, response)
-      if (types.isPromise(result)) result.then(onResult, onError)
-      else onResult(result)
+      if (hasMethods(result, ['then'])) return Promise.resolve(result).then(onResult, onError)
+      onResult(result)
     } catch (error) {
       onError(error)
     }
+    return undefined
   }
 }
 

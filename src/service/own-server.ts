@@ -1,8 +1,12 @@
 import { once } from 'node:events'
-import { createServer, type RequestListener, type Server } from 'node:http'
+import { createServer, type Server } from 'node:http'
 import type { AddressInfo, Server as AnyServer } from 'node:net'
 import { RollcallError, toError } from '../base/errors.ts'
-import { IdleConnections, KEEP_ALIVE_MS } from '../base/idle-connections.ts'
+import type { Participant } from '../base/stop/participant.ts'
+import { KEEP_ALIVE_MS, ServerCloser } from '../base/stop/server-closer.ts'
+import type { Lifecycle } from '../registry/lifecycle/lifecycle.ts'
+import type { GuardedHandler } from './guarded-handler.ts'
+import { RunningHandlers } from './running-handlers.ts'
 
 export const PROBE_PATHS = ['/healthz', '/readyz'] as const
 
@@ -25,33 +29,29 @@ export function noteService(server: AnyServer, name: string): void {
   server.once('close', () => services.delete(server))
 }
 
-/** Starts an HTTP server. Without `host`, it listens on all interfaces. Rejects with `ROLLCALL_START_FAILED`. */
+/** Starts an HTTP server, for whose requests and handlers a stop waits. Without `host`, it listens on all interfaces. Rejects with `ROLLCALL_START_FAILED`. */
 export async function startServer(
+  { drain, askers }: Lifecycle,
   service: string,
-  handler: RequestListener,
+  handler: GuardedHandler,
   probes: Probes | undefined,
   { host, port }: { readonly host: string | undefined; readonly port: number },
 ): Promise<OwnServer> {
+  const handlers = new RunningHandlers(askers)
   const server = createServer((request, response) => {
-    // Otherwise a busy caller would keep a closed server alive.
-    if (!server.listening) response.setHeader('Connection', 'close')
     const { url = '' } = request
     const path =
       probes && PROBE_PATHS.find((each) => url.startsWith(each) && (url[each.length] ?? '?') === '?')
-    if (probes === undefined || path === undefined) handler(request, response)
+    if (probes === undefined || path === undefined)
+      handlers.run(request, response, () => handler(request, response))
     else response.writeHead(probes[path]() ? 200 : 503).end()
   })
   server.keepAliveTimeout = KEEP_ALIVE_MS
-  const idle = new IdleConnections(server)
-  const close = (): void => {
-    if (server.listening) server.once('close', idle.sweep()).close()
-  }
   // Before it listens, because another service may start in the same turn.
   noteService(server, service)
   try {
     // Otherwise all workers of `node:cluster` or pm2 would get the same free port, even those of different services.
     await once(server.listen({ port, host, exclusive: port === 0 }), 'listening')
-    return { server, close }
   } catch (cause) {
     services.delete(server)
     const [, holder] =
@@ -63,4 +63,20 @@ export async function startServer(
     const message = `The server cannot listen at port ${port} (${toError(cause).message}). ${cure}. 0 takes a free port`
     throw new RollcallError('ROLLCALL_START_FAILED', message, { cause })
   }
+  const participant = withHandlers(new ServerCloser(server), handlers)
+  const remove = drain.add(participant)
+  return { server, close: () => void participant.finish().then(remove) }
 }
+
+const withHandlers = (closer: ServerCloser, handlers: RunningHandlers): Participant => ({
+  begin(graceMs) {
+    closer.begin()
+    handlers.forgetOld(graceMs)
+  },
+  finish: () => closer.finish().then(() => handlers.whenEnded()),
+  cut: () => ({ handlers: handlers.withoutResponse, ...closer.cut() }),
+  whenAnswered(graceMs) {
+    handlers.forgetOld(graceMs)
+    return Promise.all([closer.whenAnswered(), handlers.whenEnded()])
+  },
+})

@@ -6,9 +6,9 @@ import { argumentError, checkRegistry } from '../registry/api/check.ts'
 import type { ServiceSpec } from '../registry/api/types.ts'
 import { defineWithin } from '../registry/definition/definition.ts'
 import { hostsIn } from '../registry/definition/local-addresses.ts'
+import { isGrpcServer, type GrpcServer } from '../registry/registration/grpc-server.ts'
 import type { RegistrationHandle } from '../registry/registration/handle.ts'
 import type { Registry } from '../registry/registry.ts'
-import { internalsOf } from '../tracker/internals.ts'
 import { ALONE_MS } from '../tracker/log/join-progress.ts'
 import { warn } from '../tracker/log/logger.ts'
 import { isServer } from '../tracker/monitors/follow.ts'
@@ -26,10 +26,12 @@ import { reportLongWait } from './wait-report.ts'
  * For a request listener, such as an Express app, it starts a server that ends with the registration. That server answers
  * `/healthz` with 200 while the registry is open. It answers `/readyz` with 200 once this function has resolved, for as long as
  * `registration.ready` is true. A server that listens already, such as Fastify's, gets no routes: use the same two values
- * for your own.
+ * for your own. A server of grpc-js needs an `address` in the definition.
  *
  * In its own server, an error of the handler is logged, and costs one request: it gets 500, or is cut if its response has
  * begun. Idle connections stay open for 75 s. `registration.server` gives the server, to change that or to attach WebSockets.
+ *
+ * A stop waits for the promise of the handler, also after the response, unless the handler has asked for that stop.
  *
  * A stop is no error. If a drain or a shutdown begins first, it resolves with an ended registration, whose `ready` is false.
  * It first waits for that shutdown, so `after` must not await this function. After a signal, the process has usually ended by then.
@@ -43,15 +45,15 @@ import { reportLongWait } from './wait-report.ts'
 export async function serve<Metadata extends object>(
   registry: Registry,
   definition: ServiceSpec<Metadata>,
-  handler: ((request: IncomingMessage, response: ServerResponse) => unknown) | Server,
+  handler: ((request: IncomingMessage, response: ServerResponse) => unknown) | Server | GrpcServer,
   options: ServeOptions = {},
 ): Promise<RegistrationHandle> {
   checkRegistry(registry)
-  const service = defineWithin(definition as ServiceSpec, internalsOf(registry.tracker).options.maxMetaBytes)
+  const service = defineWithin(definition as ServiceSpec, registry.local.options.maxMetaBytes)
   const isOwn = typeof handler === 'function'
-  if (!isOwn && !isServer(handler)) {
+  if (!isOwn && !isServer(handler) && !isGrpcServer(handler)) {
     const rule =
-      'must be a request listener, such as an Express app, or a server of Node, such as app.server in Fastify'
+      'must be a request listener, such as an Express app, a server of Node, such as app.server in Fastify, or a server of grpc-js'
     throw argumentError('The handler', handler, rule)
   }
   const { port, host, probeRoutes, health, observation, aloneMs, notify } = resolveServeOptions(
@@ -65,20 +67,21 @@ export async function serve<Metadata extends object>(
   const logError = (line: string): void => warn(registry.tracker, line, 'error')
   const { server, close: closeServer } = isOwn
     ? await startServer(
+        registry.lifecycle,
         service.name,
         guardedHandler(handler, service.name, logError),
         probeRoutes ? probes : undefined,
         place,
       )
     : { server: handler, close: (): void => undefined }
-  if (server.listening) noteService(server, service.name)
-  const endSearch = internalsOf(registry.tracker).catchingUp.seedSearch.begin()
+  if (!isGrpcServer(server) && server.listening) noteService(server, service.name)
+  const endSearch = registry.local.catchingUp.seedSearch.begin()
   const { lifecycle } = registry
   const isLate = lifecycle.isShutDown
   let registration: RegistrationHandle | undefined
   let endReport = (): void => undefined
   try {
-    registration = registry.registerServed(service, server, health)
+    registration = registry.registerServed(service, { server, isOwn, health })
     endReport = reportLongWait(registry, registration)
     if (registration.active) registration.endSignal.addEventListener('abort', closeServer)
     else closeServer()
@@ -95,9 +98,10 @@ export async function serve<Metadata extends object>(
   }
   if (served === undefined) {
     // The code after this call could throw on the closed registry, and so cut the clean-up short.
-    if (lifecycle.isShutDown) await lifecycle.finished
+    if (lifecycle.isShutDown) await registry.stopRequests.finished
     // Not sooner, because another service may still drain on it.
-    if (isLate && server.listening) server.close()
+    if (isLate && isGrpcServer(server)) server.tryShutdown(() => undefined)
+    else if (isLate && isServer(server) && server.listening) server.close()
     return registration
   }
   if (notify) {
@@ -113,9 +117,9 @@ export async function serve<Metadata extends object>(
 }
 
 /** The loopback address of a node that other hosts cannot reach. Otherwise undefined. */
-function loopbackOf({ tracker }: Registry): string | undefined {
+function loopbackOf({ tracker, local }: Registry): string | undefined {
   const hosts = hostsIn(tracker.addresses)
-  if (internalsOf(tracker).isOnAllInterfaces || !hosts.every(isLoopback)) return undefined
+  if (local.transport.isOnAllInterfaces === true || !hosts.every(isLoopback)) return undefined
   return hosts.find((host) => isIP(host) !== 0) ?? '127.0.0.1'
 }
 
@@ -124,8 +128,8 @@ function loopbackOf({ tracker }: Registry): string | undefined {
  * silent. So by default it is made only for a seed, which must be able to start first, and under systemd, which has stopped
  * the old process already, so that waiting would protect nothing.
  */
-function firstNodeRule({ tracker }: Registry, aloneMs: number | undefined): () => boolean {
-  const { clock, catchingUp } = internalsOf(tracker)
+function firstNodeRule({ clock, local }: Registry, aloneMs: number | undefined): () => boolean {
+  const { catchingUp } = local
   return () =>
     clock.now() - catchingUp.startedAt >= (aloneMs ?? ALONE_MS) &&
     (aloneMs !== undefined || catchingUp.isSeed || isAwaitedBySystemd()) &&

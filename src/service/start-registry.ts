@@ -1,6 +1,6 @@
 import { toError } from '../base/errors.ts'
-import { getsSignals } from '../base/signals.ts'
-import { StopListener } from '../base/stop-listener.ts'
+import { getsSignals } from '../base/stop/signals.ts'
+import { StopListener } from '../base/stop/stop-listener.ts'
 import { systemClock } from '../base/time/system.ts'
 import { sleep } from '../base/time/waits.ts'
 import { checkOption, isRecord } from '../base/validation.ts'
@@ -8,7 +8,7 @@ import type { ConsoleOptions } from '../console/server/console.ts'
 import type { CreateRegistryOptions } from '../create-options.ts'
 import { createStoppableRegistry } from '../create.ts'
 import { checkShutdown, type ShutdownOptions, warnOfWorker } from '../registry/lifecycle/options.ts'
-import { DRAIN_DEFAULTS } from '../registry/registration/drain.ts'
+import { DRAIN_DEFAULTS } from '../registry/registration/drain-options.ts'
 import type { Registry } from '../registry/registry.ts'
 import { withVariables } from '../settings/environment.ts'
 import { resolveLogger, warn, writeLine } from '../tracker/log/logger.ts'
@@ -82,7 +82,7 @@ export async function startRegistry(options: StartRegistryOptions = {}): Promise
     // Nothing is awaited after this, so that the listeners which the program adds next miss no event.
     const registry = await createStoppableRegistry(all, stopRequested)
     if (listener?.isFatal === true) return await stopUnused(registry, listener, shutdown)
-    if (listener !== undefined) registry.lifecycle.adopt(listener, shutdown)
+    if (listener !== undefined) registry.stopRequests.adopt(listener, shutdown)
     openConsole?.(registry)
     return registry
   } catch (error) {
@@ -101,7 +101,7 @@ async function stopUnused(
   { after }: ShutdownOptions,
 ): Promise<Registry> {
   // No work was accepted, so there is nothing for `until` to wait for.
-  registry.lifecycle.adopt(listener, { after })
+  registry.stopRequests.adopt(listener, { after })
   await sleep(systemClock, DRAIN_DEFAULTS.graceMs)
   return registry
 }

@@ -3,7 +3,6 @@ import type { ProbeRun } from '../health/types.ts'
 import type { Instance } from '../registry/api/types.ts'
 import type { RegistrationHandle } from '../registry/registration/handle.ts'
 import type { Registry } from '../registry/registry.ts'
-import { internalsOf } from '../tracker/internals.ts'
 import { isLogged, LOGGERS, warn } from '../tracker/log/logger.ts'
 
 const REPORT_AFTER_MS = 5_000
@@ -35,7 +34,7 @@ export function reportLongWait(registry: Registry, registration: RegistrationHan
       warn(tracker, `serve still waits for ${name} ${version}: ${causes.join(', and ')}`)
   }
   registry.on('service_probed', onRun)
-  const timer = internalsOf(tracker).clock.setTimer(report, REPORT_AFTER_MS)
+  const timer = registry.clock.setTimer(report, REPORT_AFTER_MS)
   return () => {
     timer.cancel()
     registry.off('service_probed', onRun)

@@ -57,6 +57,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   readonly #readiness: Readiness
   readonly #events = new EventQueue()
   readonly #readers = new TopicReaders((topic) => this.#engine.known.replica.list(topic), this.#events)
+  readonly #lastWork = new Set<() => Promise<void>>()
   readonly #dependents = new Set<{ close(): Promise<void> }>()
   #closing: Promise<void> | undefined
   #isFinishing = false
@@ -342,6 +343,12 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     return () => void this.#dependents.delete(dependent)
   }
 
+  /** @internal Makes `close` await `work` after the event `close`. Returns a function that ends this. */
+  awaitAtClose(work: () => Promise<void>): () => void {
+    this.#lastWork.add(work)
+    return () => void this.#lastWork.delete(work)
+  }
+
   /**
    * Closes the node. Sends a goodbye first, and waits at most `leaveTimeoutMs` until the neighbours have received it.
    * Idempotent. Never rejects.
@@ -392,6 +399,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     await stopping
     for (const dependent of this.#dependents) await guarded(Reflect.get(dependent, 'close')).call(dependent)
     this.dispatch('close')
+    await Promise.all([...this.#lastWork].map((work) => work()))
   }
 }
 

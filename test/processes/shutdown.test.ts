@@ -50,18 +50,6 @@ onUnix('signals')('a process with its own SIGTERM listener is not killed by the 
   expect(await child.ended).toMatchObject({ code: 0, signal: null })
 })
 
-onUnix('signals')('a later SIGTERM ends the process at once', async () => {
-  const { child, observer, isOf } = await terminate(GRACE_MS)
-  const elapsedMs = startStopwatch()
-  const again = setInterval(() => child.signal('SIGTERM'), 100)
-  expect(await child.ended.finally(() => clearInterval(again))).toMatchObject({
-    code: null,
-    signal: 'SIGTERM',
-  })
-  expect(elapsedMs()).toBeLessThan(5_000)
-  expect((await observer.waitFor('service_down', isOf)).reason).toBe('refused')
-})
-
 /** Runs code in a worker thread, and returns the message that it posts. */
 async function inWorker(code: string): Promise<unknown> {
   const main = join(await projectWithPackage(), 'node_modules/rollcall/dist/index.js')

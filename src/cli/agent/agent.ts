@@ -10,11 +10,11 @@ import { AgentLog } from './agent-log.ts'
 import { startRole } from './roles.ts'
 import { logJoin } from './join-log.ts'
 import type { Printer } from '../printer.ts'
-import { firstSignal } from '../../base/signals.ts'
+import { firstSignal } from '../../base/stop/signals.ts'
 
 /**
  * Runs a standalone node with an HTTP API until SIGTERM or SIGINT. Then it drains its services and leaves the
- * cluster. Another signal after a second ends the process. Log lines go to `errors`.
+ * cluster. A later SIGINT ends the process at once. Log lines go to `errors`.
  *
  * Rejects if the node cannot start, or if it closes because of an identity conflict.
  */
@@ -78,10 +78,10 @@ async function serve(
   const error = await Promise.race([stopped, fatalError, closed])
   // The role stops before the shutdown begins, because a registrar then ends its registrations, and the next line
   // counts those that are left.
-  const roleStopped = role?.stop()
+  role?.stop()
   // Calls do not pass through this process, so there is nothing to wait for: other nodes only have to see `draining`.
   const until = registry.registrations().length > 0 ? (): void => undefined : undefined
-  await Promise.all([roleStopped, registry.shutdown({ until })])
+  await registry.shutdown({ until })
   if (error !== undefined) throw error
 }
 

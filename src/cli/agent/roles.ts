@@ -10,7 +10,8 @@ import type { AgentLog } from './agent-log.ts'
 export interface RunningRole {
   /** For the line `ready`. */
   readonly places: { readonly proxy: string } | { readonly engine: string }
-  stop(): Promise<void> | void
+  /** Called before the registry shuts down. */
+  stop(): void
 }
 
 /** Of the failed requests of one route, the log has one in this time, ms. */
@@ -67,7 +68,8 @@ async function startProxy(
   process.on('SIGHUP', reload)
   return {
     places: { proxy: proxy.url },
-    stop: () => proxy.close().finally(() => process.off('SIGHUP', reload)),
+    // The shutdown drains the proxy. Without a listener, SIGHUP would end the process meanwhile.
+    stop: () => void registry.stopRequests.finished.then(() => process.off('SIGHUP', reload)),
   }
 }
 

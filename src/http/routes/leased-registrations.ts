@@ -1,6 +1,6 @@
 import { RollcallError } from '../../base/errors.ts'
 import type { Registry } from '../../registry/registry.ts'
-import type { DrainOptions } from '../../registry/registration/drain.ts'
+import type { DrainOptions } from '../../registry/registration/drain-options.ts'
 import type { RegistrationHandle } from '../../registry/registration/handle.ts'
 import { defineService, PATCH_FIELDS } from '../../registry/definition/definition.ts'
 import type { Instance, ServicePatch, ServiceSpec } from '../../registry/api/types.ts'

@@ -4,6 +4,7 @@ import type { Registry } from '../../registry/registry.ts'
 import type { FilterOptions, StaleOptions } from '../../registry/api/lookups.ts'
 import type { Snapshot } from '../../registry/api/watches.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
+import { setDeadline } from '../../base/time/deadline.ts'
 import { backgroundClock } from '../../base/time/system.ts'
 import { AddressLimit } from '../requests/address-limit.ts'
 import { httpTurns } from '../turns.ts'
@@ -12,6 +13,9 @@ import { EventStream } from './event-stream.ts'
 import { lastEventId } from './sse.ts'
 import { StatusBroadcaster } from './status-broadcaster.ts'
 import { sendSnapshots, sinceOf } from './watch-stream.ts'
+
+/** Time for a client to read the last events, ms. */
+const CLOSE_MS = 500
 
 export interface StreamsOptions {
   /** Time between two heartbeats. A client that cannot receive two heartbeats in a row is disconnected. */
@@ -44,6 +48,7 @@ export class Streams {
   /** Each stream has at most two waiting tasks: its data, and its heartbeat. */
   readonly #turns = httpTurns()
   #heartbeat: Timer | undefined
+  #closeTimer: Timer | undefined
   #closed = false
 
   constructor(registry: Registry, options: StreamsOptions) {
@@ -102,7 +107,7 @@ export class Streams {
     this.#events.addReader(stream, lastEventId(request))
   }
 
-  /** Ends every stream, after the events that are being sent. Idempotent. Also happens when the registry closes. */
+  /** Ends every stream, after the events that are being sent. A client that reads nothing is cut off. Idempotent. Also happens when the registry closes. */
   close(): void {
     this.#close()
   }
@@ -142,6 +147,7 @@ export class Streams {
     this.#watches.delete(stream)
     this.#streams.delete(stream)
     if (this.#streams.size > 0) return
+    this.#closeTimer?.cancel()
     this.#heartbeat?.cancel()
     this.#heartbeat = undefined
   }
@@ -157,6 +163,8 @@ export class Streams {
     if (this.#closed) return
     this.#closed = true
     this.#registry.tracker.off('close', this.#close)
+    const abortAll = (): void => [...this.#streams.keys()].forEach((stream) => stream.abort())
+    if (this.#streams.size > 0) this.#closeTimer = setDeadline(this.#clock, abortAll, CLOSE_MS)
     this.#events.close()
     // When the registry closes, its watches end by themselves, after their last snapshot.
     if (this.#registry.closed) return

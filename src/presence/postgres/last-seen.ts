@@ -48,8 +48,8 @@ export function lastSeenSchema(options: TableOptions = {}): string {
  * Keeps a table of who is online, and of when the others left. Call it on every server. Failures of the database go to the event
  * `problem` of the presence.
  *
- * Returns a function that waits until all events are saved, for at most a minute. Call it after the node has closed, and before you
- * end the pool. Throws `ROLLCALL_INVALID_ARGUMENT` and `ROLLCALL_INVALID_OPTION`.
+ * A node that stops waits until all events are saved, for at most a minute. So end the pool in `after`. Returns a function that
+ * waits in the same way, for use after `presence.close()`. Throws `ROLLCALL_INVALID_ARGUMENT` and `ROLLCALL_INVALID_OPTION`.
  */
 export function recordLastSeen<Topics>(
   presence: Presence<Topics>,

@@ -2,7 +2,6 @@ import { createHash } from 'node:crypto'
 import { RollcallError } from '../../base/errors.ts'
 import { inBackground } from '../../base/time/system.ts'
 import type { NodeId } from '../../core/frame.ts'
-import { internalsOf } from '../../tracker/internals.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
 import type { Presence } from '../presence.ts'
 import { COMPARISON, isAboutData, MARK_SLOTS, MAX_MARK_OWNER, type Mark, type Table } from './table.ts'
@@ -56,7 +55,7 @@ export class Marks {
     this.#isWanted = isWanted
     const { tracker } = presence
     this.#owner = ownerOf(tracker.id)
-    this.#lifeMs = 2 * this.periodMs + internalsOf(tracker).options.downPeriodMs
+    this.#lifeMs = 2 * this.periodMs + tracker.downPeriodMs
     tracker.on('node_purged', this.#onPurged)
     presence.once('close', () => tracker.off('node_purged', this.#onPurged))
   }

@@ -43,6 +43,8 @@ export class Writer {
   /** The latest status of each user. */
   readonly #unsaved = new Map<string, Row>()
   #isWriting = false
+  /** The wait of the closing node. A later call of `saved` must not wait a second time. */
+  #savedAtClose: Promise<void> | undefined
   #mustCompare = false
   #retries = 0
   /** The failure of the last attempt. A repeat of it is not reported. */
@@ -69,7 +71,11 @@ export class Writer {
     void this.#markRegularly()
   }
 
-  async saved(): Promise<void> {
+  saved(): Promise<void> {
+    return this.#savedAtClose ?? this.#untilSaved()
+  }
+
+  async #untilSaved(): Promise<void> {
     for (let waitedMs = 0; this.#isWriting && waitedMs < STOP_TIMEOUT_MS; waitedMs += COLLECT_MS)
       await sleep(this.#clock, COLLECT_MS)
     if (!this.#isWriting && this.#unsaved.size === 0) return
@@ -98,6 +104,7 @@ export class Writer {
   async #write(): Promise<void> {
     if (this.#isWriting) return
     this.#isWriting = true
+    const release = this.#presence.tracker.awaitAtClose(() => (this.#savedAtClose = this.#untilSaved()))
     await sleep(this.#clock, COLLECT_MS)
     while (!this.#table.isClosed) {
       // The mark comes first, so that whoever reads the rows of this cluster finds it too.
@@ -116,6 +123,7 @@ export class Writer {
       this.#rejections.report()
     }
     this.#isWriting = false
+    release()
   }
 
   async #saveBatch(): Promise<void> {

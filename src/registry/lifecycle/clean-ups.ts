@@ -1,27 +1,28 @@
 import { Scope } from '../../base/context.ts'
+import { keyOfVersion, sharedByCopies } from '../../base/copies.ts'
 import { deferred } from '../../base/deferred.ts'
-import { atExit, IGNORED_EXIT } from '../../base/exit-hooks.ts'
 import { callAsOwner } from '../../base/owned-callbacks.ts'
 
+/** One function `after`. Its promises never reject. */
 export interface CleanUp {
-  /** Never rejects. */
+  readonly after: () => unknown
+  readonly owner: CleanUps
+  /** The registries whose shutdown it has called. */
+  readonly awaited: Set<CleanUps>
+  readonly release: () => void
+  readonly begun: Promise<void>
   readonly finished: Promise<void>
-  /** Puts it behind all that were added so far. */
-  readonly moveToEnd: () => void
 }
 
-interface Steps {
-  readonly makeDue: () => void
-  readonly release: () => void
-}
+/** The function that has started the present code, in whichever registry, and the number of functions that run. */
+const running = (): { readonly scope: Scope<CleanUp>; count: number } =>
+  sharedByCopies(keyOfVersion('running after'), () => ({ scope: new Scope<CleanUp>(), count: 0 }))
 
 /** The functions `after` of one registry. Each runs once. They begin in their order, and run side by side. */
 export class CleanUps {
   readonly #onError: (error: unknown) => void
-  #stage: 'held' | 'due' | 'released' = 'held'
-  readonly #waiting = new Set<Steps>()
-  readonly #unfinished = new Set<Promise<void>>()
-  readonly #scope = new Scope()
+  readonly #unfinished = new Set<CleanUp>()
+  #isReleased = false
 
   constructor(onError: (error: unknown) => void) {
     this.#onError = onError
@@ -31,52 +32,58 @@ export class CleanUps {
     return this.#unfinished.size === 0
   }
 
-  /** Whether the code that runs now was started by one of them. It cannot wait for them. */
-  get isInside(): boolean {
-    return this.#scope.isInside
-  }
-
   /** After `release`, it awaits `untilReady`, and calls `after`. */
   add(after: () => unknown, untilReady: () => Promise<void>): CleanUp {
-    const { promise: finished, resolve } = deferred()
-    const run = async (): Promise<void> => {
-      try {
-        await this.#scope.run(() => callAsOwner(after, undefined))
-      } catch (error) {
-        if (error !== IGNORED_EXIT) this.#onError(error)
-      }
-      this.#unfinished.delete(finished)
-      if (this.areFinished) this.#scope.end()
-      resolve()
-    }
-    let begin = (): void => undefined
-    const steps: Steps = {
-      makeDue: () => (begin = atExit(() => void run())),
-      release: () => void untilReady().then(() => begin()),
-    }
-    this.#unfinished.add(finished)
-    if (this.#stage !== 'held') steps.makeDue()
-    if (this.#stage === 'released') steps.release()
-    else this.#waiting.add(steps)
-    return { finished, moveToEnd: () => this.#waiting.delete(steps) && this.#waiting.add(steps) }
+    const { promise, resolve: release } = deferred()
+    const begun = promise.then(untilReady)
+    const finished = begun.then(() => this.#run(cleanUp))
+    const cleanUp: CleanUp = { after, owner: this, awaited: new Set(), release, begun, finished }
+    this.#unfinished.add(cleanUp)
+    if (this.#isReleased) release()
+    return cleanUp
   }
 
-  /** The registry has begun to stop. If the process exits from now on, each function at least begins. Idempotent. */
-  makeDue(): void {
-    if (this.#stage !== 'held') return
-    this.#stage = 'due'
-    for (const { makeDue } of this.#waiting) makeDue()
+  moveToEnd(cleanUp: CleanUp): void {
+    if (this.#unfinished.delete(cleanUp)) this.#unfinished.add(cleanUp)
   }
 
-  /** The registry has closed. Call it once, after `makeDue`. */
+  /** The registry has closed. */
   release(): void {
-    this.#stage = 'released'
-    for (const { release } of this.#waiting) release()
-    this.#waiting.clear()
+    this.#isReleased = true
+    for (const { release } of this.#unfinished) release()
   }
 
   /** Also waits for those that are added meanwhile. */
-  async untilFinished(): Promise<void> {
-    for (const each of this.#unfinished) await each
+  async until(step: 'begun' | 'finished'): Promise<void> {
+    for (const cleanUp of this.#unfinished) await cleanUp[step]
+  }
+
+  /** Whether the present code may wait for these functions. It may not if it belongs to an `after` for which they wait in turn. */
+  admitWait(): boolean {
+    const caller = running().scope.current
+    if (caller === undefined) return true
+    if (this.waitFor(caller)) return false
+    caller.awaited.add(this)
+    return true
+  }
+
+  /** Two registries may share a function that keeps its promise. Its second run then waits for the first. */
+  waitFor(caller: CleanUp): boolean {
+    return [...this.#unfinished].some(
+      ({ after, owner, awaited }) =>
+        owner === caller.owner || after === caller.after || [...awaited].some((each) => each.waitFor(caller)),
+    )
+  }
+
+  async #run(cleanUp: CleanUp): Promise<void> {
+    const shared = running()
+    shared.count++
+    try {
+      await shared.scope.run(cleanUp, () => callAsOwner(cleanUp.after, undefined))
+    } catch (error) {
+      this.#onError(error)
+    }
+    this.#unfinished.delete(cleanUp)
+    if (--shared.count === 0) shared.scope.end()
   }
 }

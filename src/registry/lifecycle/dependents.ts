@@ -1,11 +1,9 @@
 import { guarded } from '../../base/owned-callbacks.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 
-/** Something that closes with its registry, such as a proxy. Its methods are idempotent, and never reject. */
+/** Something that closes with its registry, such as a proxy. */
 export interface Dependent {
-  /** Lets running work end, within `graceMs`. A shutdown calls it while the registry still answers lookups. */
-  readonly drain?: (graceMs: number) => Promise<void>
-  /** Called when the registry has closed. */
+  /** Called when the registry has closed. It must be idempotent, and never reject. */
   readonly close: () => Promise<void>
 }
 
@@ -22,10 +20,6 @@ export class Dependents {
   add(dependent: Dependent): () => void {
     this.#open.add(dependent)
     return () => void this.#open.delete(dependent)
-  }
-
-  async drain(graceMs: number): Promise<void> {
-    await Promise.all([...this.#open].flatMap(({ drain }) => guarded(drain)?.(graceMs) ?? []))
   }
 
   /** Closes each of them once. Every call waits for all. */

@@ -1,5 +1,5 @@
 import { argumentError, checkOptions } from '../api/check.ts'
-import { checkDrain, DRAIN_FIELDS, type DrainOptions } from '../registration/drain.ts'
+import { checkDrain, DRAIN_FIELDS, type DrainOptions } from '../registration/drain-options.ts'
 
 export interface ShutdownOptions extends DrainOptions {
   /** Starts at the first of these signals. A worker thread never gets one, and warns. Default: starts at once. */

@@ -1,3 +1,4 @@
+import { describeLost, type Lost } from '../../base/stop/participant.ts'
 import { isError } from '../../base/realms.ts'
 import { TokenBucket } from '../../base/token-bucket.ts'
 import type { RollcallError, RollcallErrorCode } from '../../base/errors.ts'
@@ -199,16 +200,17 @@ export class RegistryLog {
     this.#warnAnyway(`the option after of shutdown failed: ${message}`)
   }
 
-  /** @param what - how much was cut, and what to do */
-  drainCut(graceMs: number, what: string): void {
-    this.#warnAnyway(`graceMs (${graceMs} ms) has passed, so the shutdown cuts ${what}`)
+  drainCut(graceMs: number, lost: readonly Lost[]): void {
+    const what = describeLost(lost)
+    if (what !== undefined)
+      this.#warnAnyway(`graceMs (${graceMs} ms) has passed, so the shutdown cuts ${what}`)
   }
 
   cleanUpIsLate(waitedMs: number): void {
     const cure =
-      'If it closes your app, call registry.close() in the hooks of the app, not shutdown(). If it is only slow, raise graceMs'
+      'If it closes your app, the hooks of the app must not await registry.shutdown() or close(). If it is only slow, raise graceMs'
     this.#warnAnyway(
-      `a function "after" has not finished within ${waitedMs / 1_000} s, so shutdown() stops waiting. ${cure}`,
+      `a function "after" has not finished within ${waitedMs / 1_000} s, so shutdown() or close() stops waiting. ${cure}`,
     )
   }
 

@@ -1,89 +1,233 @@
+import { setMaxListeners } from 'node:events'
+import { outsideRequests } from '../../base/context.ts'
+import { deferred } from '../../base/deferred.ts'
 import { callAsOwner } from '../../base/owned-callbacks.ts'
+import type { Lost, Participant } from '../../base/stop/participant.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
-import { sleep } from '../../base/time/waits.ts'
-import { MAX_TIMER_MS } from '../../base/validation.ts'
-import { argumentError, checkOptions } from '../api/check.ts'
-import { numberFault } from '../definition/validation.ts'
+import { sleep, waitAtMost } from '../../base/time/waits.ts'
+import { queueMicrotask } from '../../base/timers.ts'
+import { DRAIN_DEFAULTS, type DrainOptions } from './drain-options.ts'
 
-/** How an instance, or a whole registry, ends without a lost call. */
-export interface DrainOptions {
-  /** Longest duration of the whole drain, ms. Time in which this process is blocked does not count. Default 10,000. */
-  readonly graceMs?: number | undefined
-  /**
-   * Time for other nodes to learn of the drain, ms. Then `until` is called. The time starts again when this process was
-   * blocked meanwhile. Default 1,000, and at most `graceMs`.
-   */
-  readonly settleMs?: number | undefined
-  /**
-   * Returns or resolves when no call is in flight. Called once. Its signal aborts when `graceMs` have passed.
-   * Default: waits for the requests of a registered server, or without one for all of `graceMs`.
-   */
-  readonly until?: ((signal: AbortSignal) => unknown) | undefined
+type Until = NonNullable<DrainOptions['until']>
+
+export interface DrainTimes {
+  readonly graceMs: number
+  readonly settleMs: number
 }
 
-/** A neighbour learns of a change within 25 ms, a busy one within about 100 ms; `settleMs` leaves room for slower nodes. */
-export const DRAIN_DEFAULTS = { graceMs: 10_000, settleMs: 1_000 } as const
+export interface DrainReports {
+  drainFailed(error: unknown): void
+  drainCut(graceMs: number, lost: readonly Lost[]): void
+}
 
 /** Lateness of a timer that is normal, ms. */
 const SLACK_MS = 50
+/** After this share of `graceMs`, the last participants stop accepting in any case. Otherwise they would get no time. */
+const LAST_CALL = 0.9
 
-export const DRAIN_FIELDS = ['graceMs', 'settleMs', 'until'] as const
+/**
+ * Waits for the work of its participants, with one deadline for all. After `begin`, it passes these phases:
+ *
+ * - `settling`: other nodes learn of the drain, and new work is still accepted, until the shortest `settleMs` has passed.
+ * - `working`: the participants finish, except the last ones.
+ * - `last`: those finish too.
+ * - `over`: all have finished, or the shortest `graceMs` has passed and what was left is cut.
+ */
+export class Drain {
+  readonly #clock: Clock
+  readonly #reports: DrainReports
+  #phase: 'open' | 'settling' | 'working' | 'last' | 'over' = 'open'
+  readonly #participants = new Map<Participant, 'waiting' | 'finishing' | 'finished'>()
+  readonly #untils = new Set<Until>()
+  /** The times of each caller, and what cancels their timers. */
+  readonly #limits = new Map<DrainTimes, () => void>()
+  /** A service has no server, so only an `until` can tell when its calls have ended. Otherwise the drain takes all of `graceMs`. */
+  #hasUnseenCalls = false
+  #hasUntilForCalls = false
+  #hasExpired = false
+  readonly #stopping = new AbortController()
+  /** Its signal goes to each `until`. */
+  readonly #bound = new AbortController()
+  readonly #over = outsideRequests(() => deferred())
 
-/** Throws `ROLLCALL_INVALID_ARGUMENT`. */
-export function checkDrain(options: DrainOptions): void {
-  checkOptions(options, DRAIN_FIELDS)
-  for (const option of ['graceMs', 'settleMs'] as const) {
-    const value = options[option]
-    const fault = value === undefined ? undefined : numberFault(value, 0, MAX_TIMER_MS)
-    if (fault !== undefined) throw argumentError(`The option ${option}`, value, fault)
+  constructor(clock: Clock, reports: DrainReports) {
+    this.#clock = clock
+    this.#reports = reports
+    // Each open stream may listen.
+    setMaxListeners(0, this.#stopping.signal)
   }
-  const { until } = options
-  if (until !== undefined && typeof until !== 'function') {
-    throw argumentError('The option until', until, 'must be a function')
+
+  /** See `registry.stopping`. */
+  get stopping(): AbortSignal {
+    return this.#stopping.signal
+  }
+
+  /** Resolves in the phase `over`. */
+  get over(): Promise<void> {
+    return this.#over.promise
+  }
+
+  /** The shortest value of all callers. */
+  shortest(time: keyof DrainTimes): number {
+    return Math.min(...[...this.#limits.keys()].map((times) => times[time]))
+  }
+
+  /** One that comes late joins the present phase. Returns a function that removes it. */
+  add(participant: Participant): () => void {
+    this.#participants.set(participant, 'waiting')
+    if (this.#phase !== 'open') participant.begin?.(this.shortest('graceMs'))
+    this.#advance()
+    return () => {
+      this.#participants.delete(participant)
+      this.#advance()
+    }
+  }
+
+  /**
+   * Adds a function of the program. It is called once, however often it is added.
+   *
+   * @param coversCalls - whether its end also tells that the services without a server have no open call
+   */
+  addUntil(until: Until, coversCalls: boolean): void {
+    const { signal } = this.#bound
+    this.#hasUntilForCalls ||= coversCalls
+    if (this.#untils.has(until)) return this.#advance()
+    this.#untils.add(until)
+    // A function that gets no time cannot be blamed. It is called nevertheless, because it may close a server.
+    let hadTime = false
+    const finish = async (): Promise<void> => {
+      hadTime = !signal.aborted
+      try {
+        await callAsOwner(until, signal)
+      } catch (error) {
+        if (!signal.aborted) this.#reports.drainFailed(error)
+      }
+    }
+    this.add({ finish, cut: () => ({ untils: Number(hadTime) }) })
+  }
+
+  /** Both times count from now, and matter only if they end before those of other callers. Returns a function that takes them back. */
+  limit(times: DrainTimes): () => void {
+    if (this.#phase === 'over') return () => undefined
+    const { graceMs, settleMs } = times
+    const settling = new AbortController()
+    const timers = [
+      setDeadline(this.#clock, () => this.#expire(graceMs), graceMs),
+      setDeadline(this.#clock, () => this.#finishWhere(({ isLast }) => isLast), graceMs * LAST_CALL),
+    ]
+    settle(this.#clock, Math.min(settleMs, graceMs), settling.signal).then(
+      () => this.#settled(),
+      () => undefined,
+    )
+    const cancel = (): void => {
+      this.#limits.delete(times)
+      settling.abort()
+      for (const timer of timers) timer.cancel()
+    }
+    this.#limits.set(times, cancel)
+    return cancel
+  }
+
+  /** Call `limit` first. */
+  begin(hasUnseenCalls: boolean): void {
+    this.#phase = 'settling'
+    this.#hasUnseenCalls = hasUnseenCalls
+    for (const participant of this.#participants.keys()) participant.begin?.(this.shortest('graceMs'))
+  }
+
+  /** For a process without services, which nobody calls. It does nothing while the process still has a server. */
+  skipSettling(): void {
+    const first = [...this.#participants.keys()].filter(({ isLast }) => isLast !== true)
+    if (first.length > this.#untils.size) return
+    this.stopAccepting()
+    // Another listener of the same signal may still add an `until`.
+    queueMicrotask(() => this.#untils.size === 0 && this.#settled())
+  }
+
+  /** Idempotent. Listeners of the program run inside it. */
+  stopAccepting(): void {
+    this.#stopping.abort()
+  }
+
+  /** Ends it at once. Servers that still accept stay as they are, and so do the last participants. Idempotent. */
+  end(): void {
+    if (this.#phase === 'over') return
+    this.#phase = 'over'
+    for (const cancel of this.#limits.values()) cancel()
+    for (const [participant, state] of this.#participants)
+      if (state === 'finishing' && participant.isLast !== true && !this.#hasExpired) participant.cut()
+    this.#bound.abort()
+    this.#over.resolve()
+  }
+
+  /** For after `end`: waits for the requests that are still open, unless they have had their `graceMs` already. */
+  async untilAnswered(graceMs: number): Promise<void> {
+    const open = [...this.#participants.keys()].flatMap((each) => each.whenAnswered?.(graceMs) ?? [])
+    if (open.length > 0 && !this.#hasExpired) await waitAtMost(this.#clock, graceMs, Promise.all(open))
+  }
+
+  #settled(): void {
+    if (this.#phase !== 'settling') return
+    this.stopAccepting()
+    if (this.#phase === 'settling') this.#phase = 'working'
+    this.#advance()
+  }
+
+  #advance(): void {
+    if (this.#phase !== 'working' && this.#phase !== 'last') return
+    this.#finishWhere(({ isLast }) => isLast !== true || this.#phase === 'last')
+    const open = [...this.#participants].filter(([, state]) => state !== 'finished')
+    if (open.some(([{ isLast }]) => isLast !== true)) return
+    if (this.#hasUnseenCalls && !this.#hasUntilForCalls) return
+    if (open.length === 0) return this.end()
+    this.#phase = 'last'
+    this.#finishWhere(() => true)
+  }
+
+  #finishWhere(isDue: (participant: Participant) => boolean | undefined): void {
+    for (const [participant, state] of this.#participants) {
+      if (state !== 'waiting' || isDue(participant) !== true) continue
+      this.#participants.set(participant, 'finishing')
+      void participant.finish().then(() => {
+        if (this.#participants.has(participant)) this.#participants.set(participant, 'finished')
+        this.#advance()
+      })
+    }
+  }
+
+  #expire(graceMs: number): void {
+    this.#hasExpired = true
+    if (this.#phase === 'settling') this.#bound.abort()
+    this.stopAccepting()
+    this.#finishWhere(() => true)
+    const lost = [...this.#participants].flatMap(([each, state]) => (state === 'finished' ? [] : each.cut()))
+    this.#reports.drainCut(graceMs, lost)
+    this.end()
   }
 }
 
-/** Waits until no call is in flight, `graceMs` have passed, or `over` aborts. Rejects with the error of `until`. */
+/** The drain of one registration. Ends early when `ended` aborts. Rejects with the error of `until`. */
 export async function untilDrained(
   clock: Clock,
   { graceMs = DRAIN_DEFAULTS.graceMs, settleMs = DRAIN_DEFAULTS.settleMs, until }: DrainOptions,
-  over: AbortSignal,
+  ended: AbortSignal,
 ): Promise<void> {
-  const bound = new AbortController()
-  const { signal } = bound
-  const abort = (): void => bound.abort()
-  let isLate = false
-  const timer = setDeadline(
-    clock,
-    () => {
-      isLate = true
-      abort()
-    },
-    graceMs,
-  )
-  over.addEventListener('abort', abort)
-  if (over.aborted) abort()
-  const atBound = new Promise<void>((resolve) => {
-    if (signal.aborted) resolve()
-    else signal.addEventListener('abort', () => resolve(), { once: true })
-  })
-  const finish = (): unknown => (until === undefined ? atBound : callAsOwner(until, signal))
-  // `until` may close a server, so it is called even if there is no time left to wait for it.
-  const settled = settle(clock, Math.min(settleMs, graceMs), signal).then(finish, () =>
-    isLate ? finish() : undefined,
-  )
-  try {
-    await Promise.race([settled, atBound])
-  } finally {
-    timer.cancel()
-    over.removeEventListener('abort', abort)
-    abort()
-  }
+  if (ended.aborted) return
+  const errors: unknown[] = []
+  const drain = new Drain(clock, { drainFailed: (error) => errors.push(error), drainCut: () => undefined })
+  const end = (): void => drain.end()
+  ended.addEventListener('abort', end)
+  drain.limit({ graceMs, settleMs })
+  drain.begin(true)
+  if (until !== undefined) drain.addUntil(until, true)
+  await drain.over
+  ended.removeEventListener('abort', end)
+  if (errors.length > 0) throw errors[0]
 }
 
 /** Waits until calls that were sent before other nodes knew of the drain have been read. Rejects when the signal aborts. */
-export async function settle(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
+async function settle(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
   let lateMs = Infinity
   while (lateMs > SLACK_MS) {
     const dueAt = clock.now() + ms

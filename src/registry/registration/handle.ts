@@ -3,9 +3,10 @@ import type { Server as HttpServer } from 'node:http'
 import { deferred } from '../../base/deferred.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { monitorState } from '../../tracker/monitors/monitor.ts'
-import { internalsOf } from '../../tracker/internals.ts'
 import { argumentError, checkOptions } from '../api/check.ts'
-import { checkDrain, untilDrained, type DrainOptions } from './drain.ts'
+import { checkDrain, type DrainOptions } from './drain-options.ts'
+import { untilDrained } from './drain.ts'
+import { isGrpcServer } from './grpc-server.ts'
 import type { RegistrationParts } from './host.ts'
 import { untilProven, type WhenReadyOptions } from './observation.ts'
 import { OwnEntry } from './own-entry.ts'
@@ -98,17 +99,18 @@ export class RegistrationHandle implements AsyncDisposable {
 
   /** @internal Like `whenReady`, but the node need not have joined while `isFirstNode` returns true. */
   whenReadyOrFirst(options: WhenReadyOptions, isFirstNode: () => boolean): Promise<boolean> {
-    const { tracker, isNodeReady } = this.#parts.host
-    const isReady = (): boolean => this.ready && (isNodeReady() || isFirstNode())
-    return this.#untilProven(options, () => untilServing(tracker, isReady, this.endSignal))
+    const { host } = this.#parts
+    const isReady = (): boolean => this.ready && (host.isNodeReady() || isFirstNode())
+    return this.#untilProven(options, () => untilServing(host, isReady, this.endSignal))
   }
 
   #untilProven(options: WhenReadyOptions, serving: () => Promise<boolean>): Promise<boolean> {
-    const { clock, log } = this.#parts.host
+    const { host, server } = this.#parts
+    const { clock, log } = host
     return untilProven(
       {
         clock,
-        server: this.#parts.server,
+        server: isGrpcServer(server) ? undefined : server,
         timeoutMs: this.instance.timeoutMs,
         ended: this.endSignal,
         isDraining: () => this.isDraining,
@@ -120,9 +122,9 @@ export class RegistrationHandle implements AsyncDisposable {
   }
 
   #untilServing(): Promise<boolean> {
-    const { tracker, isNodeReady } = this.#parts.host
-    const isReady = (): boolean => this.ready && isNodeReady()
-    return (this.#gettingReady ??= untilServing(tracker, isReady, this.endSignal).finally(() => {
+    const { host } = this.#parts
+    const isReady = (): boolean => this.ready && host.isNodeReady()
+    return (this.#gettingReady ??= untilServing(host, isReady, this.endSignal).finally(() => {
       this.#gettingReady = undefined
     }))
   }
@@ -142,9 +144,7 @@ export class RegistrationHandle implements AsyncDisposable {
    * the instance works: use `whenReady` for a supervisor.
    */
   announced(): Promise<void> {
-    return internalsOf(this.#parts.host.tracker).catchingUp.announced(
-      () => this.#entry.health?.report.reason !== 'starting',
-    )
+    return this.#parts.host.catchingUp.announced(() => this.#entry.health?.report.reason !== 'starting')
   }
 
   /**
@@ -307,6 +307,18 @@ export class RegistrationHandle implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     this.unregister()
     return Promise.resolve()
+  }
+
+  /** @internal What `console.log` and the console print. All fields are private, so they would print nothing. */
+  [Symbol.for('nodejs.util.inspect.custom')](
+    depth: number | null,
+    options: object,
+    inspect: (value: unknown, options: object) => string,
+  ): string {
+    if (depth !== null && depth < 0) return '[RegistrationHandle]'
+    const { name, version, address, state, reason } = this.instance
+    const fields = Object.entries({ name, version, address, state, reason, active: this.active })
+    return `RegistrationHandle ${inspect(Object.fromEntries(fields.filter(([, value]) => value !== undefined)), options)}`
   }
 
   #checkActive(): void {

@@ -3,13 +3,16 @@ import type { Clock, Random } from '../../base/time/clock.ts'
 import type { HealthOptions, ProbeRun } from '../../health/types.ts'
 import type { Lease, Monitor } from '../../tracker/monitors/monitor.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
+import type { RegistryNode } from '../api/node.ts'
 import type { Instance, ServiceDefinition } from '../api/types.ts'
 import type { RegistryLog } from '../observers/registry-log.ts'
+import type { GrpcServer } from './grpc-server.ts'
 
 /** What a registration needs from its registry. */
 export interface RegistrationHost<Handle = never> {
   readonly tracker: Tracker
   readonly clock: Clock
+  readonly catchingUp: RegistryNode['catchingUp']
   readonly random: Random
   readonly maxMetaBytes: number
   readonly log: Pick<RegistryLog, 'observed'>
@@ -44,7 +47,7 @@ export interface RegistrationParts<Handle = never> {
   readonly lease: Lease | undefined
   readonly definition: ServiceDefinition
   readonly health: HealthOptions | undefined
-  readonly server: Server | undefined
+  readonly server: Server | GrpcServer | undefined
   /** The start of the process waits for it, as in `serve`. */
   readonly isAwaited: boolean
   /** Ms since the epoch. */

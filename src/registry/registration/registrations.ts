@@ -1,20 +1,20 @@
 import { outsideRequests } from '../../base/context.ts'
 import type { Server } from 'node:net'
 import { queueMicrotask } from '../../base/timers.ts'
+import { ServerCloser } from '../../base/stop/server-closer.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { HealthOptions, ProbeRun } from '../../health/types.ts'
 import { isServer } from '../../tracker/monitors/follow.ts'
 import { Monitor, secondHandle } from '../../tracker/monitors/monitor.ts'
-import type { Clock, Random, Timer } from '../../base/time/clock.ts'
-import { internalsOf } from '../../tracker/internals.ts'
-import type { Tracker } from '../../tracker/tracker.ts'
+import type { Random, Timer } from '../../base/time/clock.ts'
 import { checkMonitor } from '../../tracker/arguments.ts'
 import { argumentError, checkOptions } from '../api/check.ts'
-import { untilDrained } from './drain.ts'
+import type { RegistryNode } from '../api/node.ts'
+import type { Drain } from './drain.ts'
+import { grpcParticipant, isGrpcServer, type GrpcServer } from './grpc-server.ts'
 import { RegistrationHandle } from './handle.ts'
 import type { RegistrationHost } from './host.ts'
 import { ServerAddress, ServerAddresses } from './server-address.ts'
-import { ServerCloser } from './server-closer.ts'
 import { defineWithin } from '../definition/definition.ts'
 import type { IgnoreProbeSpec } from '../api/levers.ts'
 import type { RegistryLog } from '../observers/registry-log.ts'
@@ -34,18 +34,30 @@ export interface RegisterOptions {
    * The address is `host:port`, or `https://host:port` for HTTPS. A server on all interfaces gets the host of `advertise`,
    * or else of `listen`. If the node listens on all interfaces too, it gets the address of this machine that is closest to
    * those of the other nodes, and the first one until another node is known.
+   *
+   * It may also be a `Server` of `@grpc/grpc-js`. The service then needs an `address`, and the registration does not notice if
+   * the program shuts that server down.
    */
-  readonly server?: Server | undefined
+  readonly server?: Server | GrpcServer | undefined
   /** For a service outside this process: the registration expires after so many ms without `renew`. */
   readonly lease?: number | undefined
   /** Health probes, which control the state of the instance. Default: none; the instance is ready at once. */
   readonly health?: HealthOptions | undefined
 }
 
-export interface RegistrationsParts {
-  readonly tracker: Tracker
+/** What `serve` registers. */
+export interface ServedOptions extends Pick<RegisterOptions, 'health'> {
+  readonly server: Server | GrpcServer
+  /** `serve` has started the server, and has added it to the drain. */
+  readonly isOwn: boolean
+}
+
+export interface RegistrationsParts extends Pick<
+  RegistryNode,
+  'tracker' | 'clock' | 'catchingUp' | 'options'
+> {
   readonly log: RegistryLog
-  readonly clock: Clock
+  readonly drain: Drain
   readonly random: Random
   readonly zone: string | undefined
   /** Current incarnation of this node. */
@@ -66,23 +78,20 @@ export class Registrations {
   readonly #registrations = new Set<RegistrationHandle>()
   /** The registrations with the option `server`, each with what must happen at its end. */
   readonly #served = new Map<RegistrationHandle, () => void>()
-  /** Their servers, until these close. */
-  readonly #servers = new Map<Server, ServerCloser>()
-  /** Those that were still open when the registry closed. */
-  readonly #detached: ServerCloser[] = []
+  /** Their servers, until these close. A server of gRPC has no closer. */
+  readonly #servers = new Map<Server | GrpcServer, ServerCloser | undefined>()
   readonly #addresses: ServerAddresses
   readonly #ended = new AbortController()
   #ignored: readonly IgnoreProbeSpec[] = []
   #flushTimer: Timer | undefined
-  /** Set by `drainUntil`. */
-  #drain: { readonly over: Promise<void>; readonly onServer: (server: ServerCloser) => void } | undefined
+  #isDraining = false
 
   constructor(parts: RegistrationsParts) {
     this.#parts = parts
     this.#addresses = new ServerAddresses(parts.tracker)
     this.#host = {
       ...parts,
-      maxMetaBytes: internalsOf(parts.tracker).options.maxMetaBytes,
+      maxMetaBytes: parts.options.maxMetaBytes,
       // In a microtask, so that changes of many registrations make one message.
       flush: () => queueMicrotask(() => parts.tracker.flush()),
       flushAfterTurn: () => this.#flushAfterTurn(),
@@ -108,18 +117,19 @@ export class Registrations {
   register(spec: ServiceSpec, options: RegisterOptions): RegistrationHandle {
     checkOptions(options, ['monitor', 'lease', 'health', 'server'])
     const { server } = options
-    return server === undefined
-      ? this.#add(spec, options, false)
-      : this.#addServer(spec, server, options, false)
+    if (server === undefined) return this.#add(spec, options, false)
+    const registration = this.#addServer(spec, server, options, false)
+    this.#closeInDrain(server)
+    return registration
   }
 
   /** The registration of `serve`. During a shutdown it could never become ready, so it has ended, and no node hears of it. */
-  serve(
-    definition: ServiceDefinition,
-    server: Server,
-    health: HealthOptions | undefined,
-  ): RegistrationHandle {
-    if (this.#drain === undefined) return this.#addServer(definition, server, { health }, true)
+  serve(definition: ServiceDefinition, { server, isOwn, health }: ServedOptions): RegistrationHandle {
+    if (!this.#isDraining) {
+      const registration = this.#addServer(definition, server, { health }, true)
+      if (!isOwn) this.#closeInDrain(server)
+      return registration
+    }
     const monitor = new Monitor()
     monitor.close()
     return new RegistrationHandle({
@@ -157,11 +167,11 @@ export class Registrations {
         isAwaited,
         // Other nodes refuse a time before 1970, which only a wrong clock gives.
         registeredAt: Math.max(0, clock.wallNow()),
-        begins: this.#drain === undefined ? 'open' : 'draining',
+        begins: this.#isDraining ? 'draining' : 'open',
       })
       this.#registrations.add(registration)
       // A listener of its first event may have begun the drain.
-      if (this.#drain !== undefined) void registration.drainUntil(this.#drain.over)
+      if (this.#isDraining) void registration.drainUntil(this.#parts.drain.over)
       return registration
     } catch (error) {
       // Its timer would keep the process running.
@@ -172,12 +182,13 @@ export class Registrations {
 
   #addServer(
     spec: ServiceSpec,
-    server: Server,
+    server: Server | GrpcServer,
     options: RegisterOptions,
     isAwaited: boolean,
   ): RegistrationHandle {
-    checkServer(server, options)
     const definition = defineWithin(spec, this.#host.maxMetaBytes)
+    checkServer(server, definition, options)
+    if (isGrpcServer(server)) return this.#add(definition, { health: options.health, server }, isAwaited)
     const address =
       definition.address === undefined ? new ServerAddress(this.#parts.tracker, server) : undefined
     const monitor = Monitor.of(server)
@@ -193,16 +204,21 @@ export class Registrations {
         monitor.close()
       }
       this.#served.set(registration, end)
-      const closer =
-        this.#servers.get(server) ??
-        outsideRequests(() => new ServerCloser(server, () => this.#servers.delete(server)))
-      this.#servers.set(server, closer)
-      this.#drain?.onServer(closer)
       return registration
     } catch (error) {
       monitor.close()
       throw error
     }
+  }
+
+  /** The server stays in the drain until it closes, even if its registration ends before. */
+  #closeInDrain(server: Server | GrpcServer): void {
+    if (this.#servers.has(server)) return
+    const participant = isGrpcServer(server) ? grpcParticipant(server) : new ServerCloser(server)
+    const closer = participant instanceof ServerCloser ? participant : undefined
+    this.#servers.set(server, closer)
+    const remove = this.#parts.drain.add(participant)
+    outsideRequests(() => closer?.closed.then(() => this.#servers.delete(server)).then(remove))
   }
 
   /** Replaces the levers that ignore probes. */
@@ -212,29 +228,18 @@ export class Registrations {
     for (const registration of this.#registrations) registration.reviewIgnoredProbes()
   }
 
-  /**
-   * Makes all registrations `draining` in one message, and later ones from their start. Resolves when `over` has resolved, and
-   * the present ones are removed.
-   *
-   * @param onServer - gets each server, now or when it is registered
-   */
-  drainUntil(over: Promise<void>, onServer: (server: ServerCloser) => void): Promise<unknown> {
-    this.#drain = { over, onServer }
-    for (const server of this.#servers.values()) onServer(server)
-    const others = this.list().filter(({ isDraining }) => !isDraining)
-    return Promise.all(others.map((registration) => registration.drainUntil(over)))
-  }
-
-  /** Waits for the requests that the servers had when the registry closed, at most `graceMs`. After a drain, there are none. */
-  async untilAnswered(graceMs: number): Promise<void> {
-    const open = [...this.#servers.values(), ...this.#detached].flatMap(({ openRequests }) => openRequests)
-    if (open.length === 0) return
-    const ends = Promise.all(open.map((request) => new Promise((resolve) => request.once('close', resolve))))
-    await untilDrained(
-      this.#parts.clock,
-      { graceMs, settleMs: 0, until: () => ends },
-      new AbortController().signal,
-    )
+  /** Makes all registrations `draining` in one message, and later ones from their start. Resolves when they are removed. */
+  async drainAll(): Promise<void> {
+    const { drain } = this.#parts
+    const all = this.list()
+    this.#isDraining = true
+    drain.begin(all.some(({ hasServer }) => !hasServer))
+    // A drain that the program has begun keeps its own times. Its caller receives its error.
+    for (const each of all.filter(({ isDraining }) => isDraining))
+      drain.add({ finish: () => each.drain().catch(() => undefined), cut: () => ({}) })
+    const removed = all.filter(({ isDraining }) => !isDraining).map((each) => each.drainUntil(drain.over))
+    if (all.length === 0) drain.skipSettling()
+    await Promise.all([drain.over, ...removed])
   }
 
   #flushAfterTurn(): void {
@@ -249,23 +254,29 @@ export class Registrations {
     this.#ended.abort()
     this.#flushTimer?.cancel()
     for (const registration of this.#registrations) registration.end()
-    for (const server of this.#servers.values()) server.detach()
-    this.#detached.push(...this.#servers.values())
+    for (const closer of this.#servers.values()) closer?.detach()
     this.#servers.clear()
   }
 }
 
 /** Throws `ROLLCALL_INVALID_ARGUMENT`. */
-function checkServer(server: unknown, { monitor, lease }: RegisterOptions): void {
+function checkServer(
+  server: unknown,
+  { address }: ServiceDefinition,
+  { monitor, lease }: RegisterOptions,
+): void {
   const fault = (rule: string): Error =>
     new RollcallError('ROLLCALL_INVALID_ARGUMENT', `the option server ${rule}`)
-  if (!isServer(server)) {
+  if (!isServer(server) && !isGrpcServer(server)) {
     const rule =
-      'must be a server of Node: what app.listen() returns in Express, app.server in Fastify, app.getHttpServer() in NestJS'
+      'must be a server of Node or of grpc-js: what app.listen() returns in Express, app.server in Fastify, app.getHttpServer() in NestJS'
     throw argumentError('The option server', server, rule)
   }
   if (monitor !== undefined || lease !== undefined)
     throw fault('must not be given together with monitor or lease')
-  if (!server.listening)
+  if (isGrpcServer(server)) {
+    if (address === undefined)
+      throw fault('is a server of grpc-js, which does not show its port: give the service an address')
+  } else if (!server.listening)
     throw fault("does not listen: await once(server, 'listening') before you register it")
 }

@@ -118,10 +118,10 @@ test.each([3, 4] as const)('beside signal-exit %s, its hook runs after the drain
 
 test('a later signal ends a process with two registries and both versions of signal-exit', async () => {
   const result = await run(`;${SIGNAL_EXIT[3]} ${SIGNAL_EXIT[4]}
-    await stopOn(['SIGTERM'], never, 1e6)
-    await stopOn(['SIGTERM'], never, 1e6)
-    setInterval(raise, 100)`)
-  expect(result).toEqual({ end: 'SIGTERM', lines: ['hook', 'hook'] })
+    await stopOn(['SIGINT'], never, 1e6)
+    await stopOn(['SIGINT'], never, 1e6)
+    setInterval(() => raise('SIGINT'), 100)`)
+  expect(result).toEqual({ end: 'SIGINT', lines: ['hook', 'hook'] })
 })
 
 test.each([
@@ -140,9 +140,9 @@ test.each([
 
 test('a handler of the program also decides about later signals', async () => {
   const result = await run(`
-    process.on('SIGTERM', () => {})
-    const { done } = await stopOn(['SIGTERM'], () => sleep(1500))
-    setInterval(raise, 100)
+    process.on('SIGINT', () => {})
+    const { done } = await stopOn(['SIGINT'], () => sleep(1500))
+    setInterval(() => raise('SIGINT'), 100)
     await done
     process.exit(7)`)
   expect(result).toEqual({ end: 7, lines: ['drained'] })

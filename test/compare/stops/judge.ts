@@ -1,7 +1,8 @@
 import type { Outcome } from './play.ts'
-import { isSignal, type Story, type Way } from './story.ts'
+import { HANDLERS, isSignal, type Story, type Way } from './story.ts'
 
 const GOING_AWAY = '1001'
+const ANSWERED = ['request', 'own-server', 'download', 'http2', 'grpc', 'proxy']
 
 /** The promises that an outcome breaks, each with its case. They are those of `docs/stopping.md`. */
 export function brokenPromises(story: Story, outcome: Outcome): string[] {
@@ -15,9 +16,14 @@ export function brokenPromises(story: Story, outcome: Outcome): string[] {
   const check = (holds: boolean, what: string) => holds || broken.push(what)
 
   for (const work of isOrderly ? story.work : []) {
-    if (work === 'job') check(valueOf('job: ') === 'ok', 'S1: the job did not finish')
-    if (work === 'request' || work === 'own-server')
-      check(results[work] === 'ok', `S1: ${work} did not finish`)
+    if (work === 'job' || HANDLERS.includes(work))
+      check(valueOf(`${work}: `) === 'ok', `S1: ${work} did not finish`)
+    if (HANDLERS.includes(work))
+      check(
+        lines.indexOf(`${work}: ok`) < lines.indexOf('after begins 0'),
+        `S1: after began before the end of ${work}`,
+      )
+    if (ANSWERED.includes(work)) check(results[work] === 'ok', `S1: ${work} did not finish`)
     if (work === 'stream') check(results.stream === 'begun, ended', 'S2: the stream was cut')
     if (work === 'page') check(results.page === GOING_AWAY, 'S2: the page got no close frame')
   }
@@ -27,17 +33,23 @@ export function brokenPromises(story: Story, outcome: Outcome): string[] {
   )
   check(outcome.stopMs < story.graceMs, 'S2: the stop took all of graceMs')
 
+  // `close()` does not wait during a shutdown, so the exit after a crash may cut that.
+  const exitsInShutdown = uses('crash') && story.stops.some(({ way }) => way !== 'crash' && way !== 'close')
   const resolvedAt = lines.indexOf('shutdown resolved')
   for (let index = 0; index < story.registries; index++) {
     const endsAt = lines.indexOf(`after ends ${index}`)
-    check(count(`after begins ${index}`) === 1, 'S3: after did not begin exactly once')
-    check(uses('crash') || endsAt >= 0, 'S3: after was cut')
+    check(count(`after begins ${index}`) <= 1, 'S3: after began twice')
+    check(exitsInShutdown || endsAt >= 0, 'S3: after did not run to its end')
     check(
       resolvedAt < 0 || (endsAt >= 0 && endsAt < resolvedAt),
       'S3: shutdown() resolved before the end of after',
     )
   }
 
+  check(
+    !story.work.includes('exit') || count('exit listener') === 1,
+    'S3: the listener of exit did not run once',
+  )
   check(end !== 'hung', 'S4: the process did not end')
   check(
     ![valueOf('late service: '), ...outcome.lateStates].includes('ready'),

@@ -2,12 +2,15 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { Agent, createServer, get, type IncomingMessage } from 'node:http'
+import * as http2 from 'node:http2'
 import { connect } from 'node:net'
 import { createInterface } from 'node:readline'
-import { text } from 'node:stream/consumers'
+import { buffer, text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { Client, credentials } from '@grpc/grpc-js'
 import { WebSocket } from 'ws'
+import { deferred } from '../../../src/base/deferred.ts'
 import { createRegistry } from '../../../src/index.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { startStopwatch, timeoutSignal } from '../../support/stopwatch.ts'
@@ -29,20 +32,28 @@ export interface Outcome {
 
 const PROGRAM = fileURLToPath(new URL('program.mjs', import.meta.url))
 const HUNG_MS = 20_000
+/** More than the buffers of two sockets hold. */
+const DOWNLOAD_BYTES = 20_000_000
 const canBePid1 = process.platform === 'linux' && process.getuid?.() === 0
 
 /** Plays a story with the built package in `folder`. */
 export async function play(story: Story, folder: string): Promise<Outcome> {
-  await using backend = await startBackend()
+  const mayFinish = deferred()
+  await using backend = await startBackend(mayFinish.promise)
   const node = { cluster: CLUSTER, join: backend.address, flush: 'eager' }
-  const program = startProgram(story, { story, folder: pathToFileURL(folder).href, node })
+  const program = startProgram(story, {
+    story,
+    folder: pathToFileURL(folder).href,
+    node,
+    downloadBytes: DOWNLOAD_BYTES,
+  })
   const [first, second] = story.stops
   const line = await program.says(first!.at!)
-  const clients = await beginWork(story, line, program.says)
+  const clients = await beginWork(story, line, program.says, mayFinish.promise)
   await sleep(first!.delayMs)
   const elapsedMs = startStopwatch()
   program.stop(first!.way)
-  void sleep(story.workMs).then(() => program.send('finish'))
+  mayFinish.resolve(sleep(story.workMs).then(() => program.send('finish')))
   if (second !== undefined)
     void (second.at === undefined ? sleep(second.delayMs) : program.says(second.at)).then(() =>
       program.stop(second.way),
@@ -63,8 +74,12 @@ export async function play(story: Story, folder: string): Promise<Outcome> {
 }
 
 /** The service that the program calls. Its node also watches the program's services. */
-async function startBackend() {
-  const server = createServer((_, response) => response.end('ok'))
+async function startBackend(mayFinish: Promise<void>) {
+  const server = createServer(({ url }, response) => {
+    if (url !== '/slow') return void response.end('ok')
+    response.write('o')
+    void mayFinish.then(() => response.end('k'))
+  })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const registry = await createRegistry({ cluster: CLUSTER, flush: 'eager' })
   registry.register({ name: 'Backend', version: '1.0.0' }, { server })
@@ -124,9 +139,14 @@ function startProgram(story: Story, argument: object) {
 }
 
 /** Resolves when the program has accepted all work. */
-async function beginWork(story: Story, readyLine: string, says: (start: string) => Promise<string>) {
+async function beginWork(
+  story: Story,
+  readyLine: string,
+  says: (start: string) => Promise<string>,
+  mayFinish: Promise<void>,
+) {
   if (!readyLine.startsWith('ready')) return []
-  const { port, ownPort } = JSON.parse(readyLine.slice('ready '.length)) as { port: number; ownPort: number }
+  const { service: port, ...ports } = JSON.parse(readyLine.slice('ready '.length))
   const host = '127.0.0.1'
   const ask = async (at: number, path: string, keepAlive = false) =>
     (
@@ -138,10 +158,36 @@ async function beginWork(story: Story, readyLine: string, says: (start: string) 
   const clients: (readonly [Work, Promise<string>])[] = []
   for (const work of story.work) {
     if (work === 'request' || work === 'own-server') {
-      clients.push([work, bodyOf(ask(work === 'request' ? port : ownPort, `/${work}`))])
+      clients.push([work, bodyOf(ask(work === 'request' ? port : ports.own, `/${work}`))])
       await says(`${work} accepted`)
     } else if (work === 'stream') clients.push([work, bodyOf(Promise.resolve(await ask(port, '/stream')))])
-    else if (work === 'kept') await bodyOf(ask(port, '/quick', true))
+    else if (work === 'proxy') clients.push([work, bodyOf(Promise.resolve(await ask(ports.proxy, '/slow')))])
+    else if (work === 'download') {
+      const response = (await ask(port, '/download', true)).on('error', () => undefined)
+      const read = mayFinish.then(() => buffer(response))
+      clients.push([
+        work,
+        read.then(
+          ({ length }) => (length === DOWNLOAD_BYTES ? 'ok' : 'cut'),
+          () => 'cut',
+        ),
+      ])
+    } else if (work === 'answered') await bodyOf(ask(ports.handlers, '/answered'))
+    else if (work === 'abandoned') {
+      const request = get({ host, port: ports.handlers, path: '/abandoned', agent: false }).on(
+        'error',
+        () => undefined,
+      )
+      await says('abandoned accepted')
+      request.destroy()
+    } else if (work === 'http2') {
+      const session = http2.connect(`http://${host}:${ports.http2}`).on('error', () => undefined)
+      clients.push([work, text(session.request()).catch(() => 'cut')])
+      await says('http2 accepted')
+    } else if (work === 'grpc') {
+      clients.push([work, callGrpc(`${host}:${ports.grpc}`)])
+      await says('grpc accepted')
+    } else if (work === 'kept') await bodyOf(ask(port, '/quick', true))
     else if (work === 'unused')
       await once(
         connect(port, host)
@@ -156,4 +202,14 @@ async function beginWork(story: Story, readyLine: string, says: (start: string) 
     }
   }
   return clients
+}
+
+/** The client stays open, so its connection must not hold up the stop. */
+function callGrpc(address: string): Promise<string> {
+  const client = new Client(address, credentials.createInsecure(), { 'grpc.enable_http_proxy': 0 })
+  return new Promise((resolve) =>
+    client.makeUnaryRequest('/Subject/Work', Buffer.from, String, 'pay', (_, answer) =>
+      resolve(answer ?? 'cut'),
+    ),
+  )
 }

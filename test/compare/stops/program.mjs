@@ -3,17 +3,20 @@
 import { once } from 'node:events'
 import { readFileSync, writeSync } from 'node:fs'
 import { createServer } from 'node:http'
+import { createServer as createHttp2Server } from 'node:http2'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import { WebSocketServer } from 'ws'
 
-const { story, folder, node } = JSON.parse(process.argv[2])
+const { story, folder, node, downloadBytes } = JSON.parse(process.argv[2])
 const { createRegistry } = await import(`${folder}/dist/index.js`)
 const { createClient, serve, startRegistry } = await import(`${folder}/dist/service/index.js`)
 const { guardSocket } = await import(`${folder}/dist/presence/index.js`)
 
 const say = (line) => writeSync(1, `${line}\n`)
-const hasStopping = JSON.parse(readFileSync(new URL(`${folder}/package.json`), 'utf8')).version !== '0.9.0'
+const takesGrpc = JSON.parse(readFileSync(new URL(`${folder}/package.json`), 'utf8')).version !== '0.10.0'
+const has = (work) => story.work.includes(work)
 const uses = (way) => story.stops.some((stop) => stop.way === way)
 const { settleMs, graceMs } = story
 const commands = createInterface(process.stdin)
@@ -25,10 +28,16 @@ let client
 let job
 let ownServer
 let ownServerClosed
+let grpcServer
 const closeOwnServer = () =>
   (ownServerClosed ??= ownServer && new Promise((resolve) => ownServer.close(resolve)))
 const isHandlerOnly = story.stops.every(({ way }) => way === 'handler')
-const ownWork = () => Promise.all([job, isHandlerOnly || closeOwnServer()])
+const ownWork = () =>
+  Promise.all([
+    job,
+    isHandlerOnly || closeOwnServer(),
+    grpcServer && new Promise((resolve) => grpcServer.tryShutdown(resolve)),
+  ])
 
 const call = () =>
   client('/', { method: 'POST' }).then(
@@ -47,7 +56,7 @@ async function work(name) {
 }
 
 async function start(index) {
-  const waitsInUntil = story.waitsIn === 'until' && (hasStopping || story.entry === 'createRegistry')
+  const waitsInUntil = story.waitsIn === 'until'
   const after = async () => {
     say(`after begins ${index}`)
     if (!waitsInUntil) await ownWork()
@@ -100,9 +109,10 @@ say('started')
 
 async function answer({ url }, response) {
   if (url === '/quick') response.end()
+  else if (url === '/download') response.end(Buffer.alloc(downloadBytes))
   else if (url === '/stream') {
     response.write('begun, ')
-    registry.stopping?.addEventListener('abort', () => response.end('ended'))
+    registry.stopping.addEventListener('abort', () => response.end('ended'))
   } else response.setHeader('Connection', 'close').end(await work(url.slice(1)))
 }
 
@@ -115,7 +125,7 @@ async function listening() {
 async function offer() {
   const server = await listening()
   new WebSocketServer({ server }).on('connection', (socket) =>
-    guardSocket(socket, hasStopping ? { until: registry.stopping } : {}),
+    guardSocket(socket, { until: registry.stopping }),
   )
   registry.on('service_changed', ({ instance }) => {
     if (instance.name === 'Subject' && instance.state === 'draining')
@@ -128,6 +138,58 @@ async function offer() {
   return server.address()?.port
 }
 
+async function offerHandlers() {
+  const { server } = await serve(
+    registry,
+    { name: 'Handlers', version: '1.0.0' },
+    async ({ url }, response) => {
+      const name = url.slice(1)
+      if (name === 'answered') response.end()
+      say(`${name}: ${await work(name)}`)
+    },
+  )
+  return server.address()?.port
+}
+
+async function offerHttp2() {
+  const server = createHttp2Server(async (_, response) => response.end(await work('http2')))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  registry.register({ name: 'Http2', version: '1.0.0' }, { server })
+  return server.address().port
+}
+
+async function offerGrpc() {
+  const { Server, ServerCredentials } = await import('@grpc/grpc-js')
+  const server = new Server()
+  server.register(
+    '/Subject/Work',
+    async (_, done) => done(null, await work('grpc')),
+    Buffer.from,
+    String,
+    'unary',
+  )
+  const port = await promisify(server.bindAsync.bind(server))(
+    '127.0.0.1:0',
+    ServerCredentials.createInsecure(),
+  )
+  // The release does not take this server. So the program stops it, and registers no service that would take all of `graceMs`.
+  if (takesGrpc)
+    registry.register({ name: 'Grpc', version: '1.0.0', address: `127.0.0.1:${port}` }, { server })
+  else grpcServer = server
+  return port
+}
+
+async function startProxy() {
+  const { serveProxy } = await import(`${folder}/dist/proxy/index.js`)
+  await registry.waitFor('Backend')
+  const { url } = await serveProxy(registry, {
+    host: '127.0.0.1',
+    port: 0,
+    routes: [{ path: '/', service: 'Backend' }],
+  })
+  return Number(new URL(url).port)
+}
+
 try {
   const port = story.offers ? await offer() : undefined
   // After a signal, the client of one registry must also last for the work of the other.
@@ -136,9 +198,18 @@ try {
   await caller.waitFor('Backend')
   client = createClient(caller, { name: 'Backend', version: '1.0.0' })
   await call()
-  if (story.work.includes('own-server')) ownServer = await listening()
-  if (story.work.includes('job')) job = work('job').then((result) => say(`job: ${result}`))
-  say(`ready ${JSON.stringify({ port, ownPort: ownServer?.address().port })}`)
+  if (has('own-server')) ownServer = await listening()
+  const ports = {
+    service: port,
+    own: ownServer?.address().port,
+    handlers: (has('answered') || has('abandoned')) && (await offerHandlers()),
+    http2: has('http2') && (await offerHttp2()),
+    grpc: has('grpc') && (await offerGrpc()),
+    proxy: has('proxy') && (await startProxy()),
+  }
+  if (has('exit')) process.on('exit', () => say('exit listener'))
+  if (has('job')) job = work('job').then((result) => say(`job: ${result}`))
+  say(`ready ${JSON.stringify(ports)}`)
 } catch (error) {
   // A stop during the set-up has closed the registry.
   if (error.code !== 'ROLLCALL_CLOSED') throw error

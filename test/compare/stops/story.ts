@@ -1,11 +1,13 @@
 import { SeededRandom } from '../../../src/testing/random.ts'
 
-/** Work that needs the server of the service. */
-const SERVED = ['request', 'kept', 'unused', 'stream', 'page'] as const
-/** A job, and a request to a server that rollcall does not know. Both make a call after the stop has begun. */
-const OWN = ['job', 'own-server'] as const
+/** Work that needs a service. A `download` is a large response whose client reads it only after the stop has begun. */
+const SERVED = ['request', 'kept', 'unused', 'stream', 'page', 'download', 'http2', 'grpc'] as const
+/** Handlers of `serve` that outlive their response, or their caller. */
+export const HANDLERS = ['answered', 'abandoned'] as const
+/** A job, a request to a server that rollcall does not know, one through a proxy, and a listener of `exit`. */
+const OWN = ['job', 'own-server', 'proxy', 'exit'] as const
 
-export type Work = (typeof SERVED)[number] | (typeof OWN)[number]
+export type Work = (typeof SERVED | typeof HANDLERS | typeof OWN)[number]
 
 /**
  * - `signal`: SIGINT, which only rollcall listens for
@@ -68,7 +70,10 @@ export function drawStory(seed: number): Story {
     registries: random.chance(0.25) ? 2 : 1,
     offers,
     isPid1: random.chance(at === 'starting' ? 0.5 : 0.1),
-    work: at === 'ready' ? [...(offers ? SERVED : []), ...OWN].filter(() => random.chance(0.45)) : [],
+    work:
+      at === 'ready'
+        ? [...(offers ? [...SERVED, ...HANDLERS] : []), ...OWN].filter(() => random.chance(0.45))
+        : [],
     waitsIn: random.pick(['until', 'after'] as const),
     exitsAfterShutdown: random.chance(0.5),
     stops,

@@ -337,7 +337,7 @@ describe('close', () => {
     await expect(fetch(proxy.url)).rejects.toThrow()
     for (const response of held) response.end('done')
     expect(await begun.all()).toContain('done')
-    expect(await waiting.all()).toMatch(/connection: close[^]*done/)
+    expect(await waiting.all()).toMatch(/Connection: close[^]*done/)
     await closed
   })
 

@@ -17,11 +17,13 @@ async function start({ offers = true } = {}) {
   if (offers) registry.register(BILLING)
   await net.run(3_000)
   const kill = vi.spyOn(process, 'kill').mockReturnValue(true)
+  const exit = vi.spyOn(process, 'exit').mockReturnValue(undefined as never)
   const listeners = process.listenerCount('SIGUSR2')
   onTestFinished(async () => {
     await net.settle(registry.close())
     await expect.poll(() => process.listenerCount('SIGUSR2')).toBe(listeners)
     kill.mockRestore()
+    exit.mockRestore()
     net.end()
   })
   const began = net.clock.now()
@@ -221,15 +223,13 @@ describe('shutdowns that overlap', () => {
   })
 })
 
-test('a shutdown leaves no timer, and gives its dependents the shortest graceMs', async () => {
+test('a shutdown leaves no timer', async () => {
   const clock = new CountedClock()
   const registry = await createRegistry({ clock, transport: memoryTransport(new MemoryNetwork({ clock })) })
-  const drain = vi.fn((_graceMs: number) => Promise.resolve())
-  registry.attach({ drain, close: () => Promise.resolve() })
   const until = () => undefined
   void registry.shutdown({ graceMs: 60_000, settleMs: 50_000, until })
   await Promise.all([registry.shutdown({ graceMs: 30_000, settleMs: 0, until }), clock.pass(1_000)])
-  expect([drain.mock.calls, clock.pending]).toEqual([[[30_000]], 0])
+  expect(clock.pending).toBe(0)
 })
 
 describe('S3: after', () => {
@@ -249,7 +249,7 @@ describe('S3: after', () => {
   ])('of another call with graceMs %s is awaited for %i ms', async (graceMs, atMs) => {
     const { registry, sleep, timeOf, warnings } = await start({ offers: false })
     const first = registry.shutdown({ graceMs, after: () => sleep(60_000) })
-    expect(await timeOf(Promise.all([registry.shutdown(), registry.lifecycle.finished]))).toBe(atMs)
+    expect(await timeOf(Promise.all([registry.shutdown(), registry.stopRequests.finished]))).toBe(atMs)
     expect(await timeOf(first)).toBe(60_000)
     expect(warnings).toEqual([expect.stringContaining(`has not finished within ${atMs / 1_000} s`)])
   })
@@ -285,7 +285,7 @@ describe('S3: after', () => {
       raise()
       await net.run(54_000)
       expect(kill).not.toHaveBeenCalled()
-      await net.settle(registry.lifecycle.finished)
+      await net.settle(registry.stopRequests.finished)
       expect(kill.mock.calls).toEqual([[process.pid, 'SIGUSR2']])
     },
   )
@@ -299,24 +299,82 @@ describe('S3: after', () => {
     const before = counts()
     void registry.shutdown({ signals: SIGNALS, after })
     expect(await net.settle(registry[method]().then(counts))).toEqual(before)
-    await net.settle(registry.lifecycle.finished)
+    await net.settle(registry.stopRequests.finished)
     expect(kill).not.toHaveBeenCalled()
   })
 
-  test.each(['shutdown', 'close'] as const)('begins once if the process exits after %s', async (method) => {
-    const { registry, timeOf } = await start()
-    const after = vi.fn()
-    const before = process.listeners('exit')
-    const added = () => process.listeners('exit').filter((each) => !before.includes(each))
-    const stopped = registry.shutdown({ signals: SIGNALS, after })
-    void registry.shutdown({ signals: SIGNALS, after })
-    expect(added()).toEqual([])
-    void registry[method]()
-    expect(added()).toHaveLength(1)
-    added()[0]!(1)
-    expect(after).toHaveBeenCalledTimes(2)
+  test.each([
+    [3_000, 3_000, 0],
+    [60_000, 10_000, 1],
+  ])('of %i ms holds each close() that causes it for %i ms', async (ms, atMs, warningCount) => {
+    const { registry, sleep, timeOf, warnings } = await start()
+    const stopped = registry.shutdown({ signals: SIGNALS, after: () => sleep(ms) })
+    expect(await timeOf(Promise.race([registry.close(), registry.close()]))).toBe(atMs)
+    expect(warnings).toHaveLength(2 * warningCount)
     await timeOf(stopped)
-    expect(after).toHaveBeenCalledTimes(2)
+  })
+
+  test('does not hold a close() during a shutdown, nor one that it calls itself', async () => {
+    const [shutDown, closed] = [await start(), await start()]
+    const stopped = shutDown.registry.shutdown({ after: () => shutDown.sleep(5_000) })
+    expect(await shutDown.timeOf(shutDown.registry.close())).toBe(0)
+    await shutDown.timeOf(stopped)
+    void closed.registry.shutdown({ signals: SIGNALS, after: () => closed.registry.close() })
+    expect(await closed.timeOf(closed.registry.close())).toBe(0)
+  })
+
+  describe('of two registries', () => {
+    async function startTwo(afters: (stopBoth: () => Promise<unknown>) => (() => unknown)[]) {
+      const started = await start({ offers: false })
+      const both = [started.registry, started.other]
+      const each = afters(() => Promise.all(both.map((registry) => registry.shutdown({ graceMs: 100 }))))
+      const stops = both.map((registry, at) => registry.shutdown({ graceMs: 100, after: each[at] }))
+      return { atMs: await started.timeOf(Promise.all(stops)), warnings: started.warnings }
+    }
+
+    const once = (action: () => unknown, result?: unknown) => () => (result ??= action())
+
+    test.each([
+      ['the same function', (stopBoth) => [stopBoth, stopBoth]],
+      ['a function each', (stopBoth) => [() => stopBoth(), () => stopBoth()]],
+      ['one function that keeps its promise', (stopBoth) => Array(2).fill(once(stopBoth))],
+    ])('may await both shutdowns, with %s', async (_, afters) => {
+      const { atMs, warnings } = await startTwo(afters)
+      expect(atMs).toBeLessThan(1_000)
+      expect(warnings).toEqual([])
+    })
+
+    test('is awaited by the after of the other one, if it does not wait in turn', async () => {
+      const { registry, other, sleep, timeOf } = await start({ offers: false })
+      void other.shutdown({ graceMs: 100, after: () => sleep(5_000) })
+      expect(await timeOf(registry.shutdown({ after: () => other.shutdown() }))).toBeGreaterThanOrEqual(5_000)
+    })
+  })
+})
+
+describe('a participant that is last', () => {
+  async function withLast(workMs: number, offers: boolean) {
+    const started = await start({ offers })
+    const finish = vi.fn(started.now)
+    started.registry.lifecycle.drain.add({
+      isLast: true,
+      finish: () => (finish(), started.sleep(workMs)),
+      cut: () => ({ proxied: 2 }),
+    })
+    return { ...started, finish }
+  }
+
+  test('finishes after the others, and has the same deadline', async () => {
+    const { registry, sleep, timeOf, finish, warnings } = await withLast(60_000, false)
+    expect(await timeOf(registry.shutdown({ until: () => sleep(3_000) }))).toBe(10_000)
+    expect(finish.mock.results).toEqual([{ type: 'return', value: 4_000 }])
+    expect(warnings).toEqual([expect.stringContaining('cuts 2 requests through the proxy')])
+  })
+
+  test('gets the last tenth of a drain that takes all of graceMs', async () => {
+    const { registry, timeOf, finish, warnings } = await withLast(800, true)
+    expect(await timeOf(registry.shutdown())).toBe(10_000)
+    expect([finish.mock.results, warnings]).toEqual([[{ type: 'return', value: 9_000 }], []])
   })
 })
 

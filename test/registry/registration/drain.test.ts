@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { checkDrain, untilDrained, type DrainOptions } from '../../../src/registry/registration/drain.ts'
+import { checkDrain, type DrainOptions } from '../../../src/registry/registration/drain-options.ts'
+import { untilDrained } from '../../../src/registry/registration/drain.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import type { Timer } from '../../../src/base/time/clock.ts'
 import { codeOf } from '../../wire/codes.ts'

@@ -91,27 +91,47 @@ onUnix('signals')('a signal during an after that does not yield is not lost', as
   expect(result).toEqual({ end: 'SIGTERM', lines: [] })
 })
 
-test('each after begins, although the first one exits', async () => {
+test.each([
+  ['an exit with 2', 'process.exit(2)', 2],
+  ['a crash', `setImmediate(() => { throw 'an intended crash' })`, 1],
+])('after does not begin at %s during the drain', async (_, fail, end) => {
   const result = await run(`
-    const registry = await startRegistry({ console: false, after: () => process.exit(3) })
-    await registry.shutdown({ after: () => console.log('second') })`)
-  expect(result).toEqual({ end: 3, lines: ['second'] })
+    void (await startRegistry(options)).shutdown()
+    ${fail}`)
+  expect(result).toEqual({ end, lines: [] })
 })
 
-test.each([
-  ['an exit with 2', 'process.exit(2)', 2, []],
-  [
-    'a crash',
-    `process.on('exit', () => console.log('later hook')); setImmediate(() => { throw 'an intended crash' })`,
-    1,
-    ['later hook'],
-  ],
-])('an after that exits does not hide %s during the drain', async (_, fail, end, lines) => {
+test('an exit after close() does not cut after', async () => {
   const result = await run(`
-    const after = () => { console.log('after'); process.exitCode = 0; process.exit(0) }
-    void (await startRegistry({ ...options, after })).shutdown()
-    ${fail}`)
-  expect(result).toEqual({ end, lines: ['after', ...lines] })
+    const after = () => new Promise((resolve) => setTimeout(resolve, 50)).then(options.after)
+    await (await startRegistry({ ...options, after })).close()
+    process.exit(3)`)
+  expect(result).toEqual({ end: 3, lines: ['after'] })
+})
+
+onUnix('signals').each([
+  '',
+  `process.on('exit', () => { throw 'an intended error' }).on('unhandledRejection', () => {})`,
+])('the listeners of exit run before the signal ends the process %s', async (more) => {
+  const result = await run(`
+    setInterval(() => {}, 1_000)
+    await startRegistry({ ...options, until: undefined })
+    process.on('exit', () => console.log('exit'))
+    ${more}
+    raise()`)
+  expect(result).toEqual({ end: 'SIGTERM', lines: ['after', 'exit'] })
+})
+
+onUnix('signals').each([
+  ['SIGTERM', '', ['until', 'after']],
+  ['SIGINT', `process.env.pm_id = '0'`, ['until', 'after']],
+  ['SIGINT', '', []],
+])('a %s that is repeated for two seconds ends the stop or not %s', async (end, setUp, lines) => {
+  const result = await run(`${setUp}
+    const until = () => new Promise((resolve) => setTimeout(resolve, 2_000)).then(options.until)
+    await startRegistry({ ...options, settleMs: 0, graceMs: 600_000, until })
+    setInterval(() => process.kill(process.pid, '${end}'), 100)`)
+  expect(result).toEqual({ end, lines })
 })
 
 onUnix('signals')('at a signal, the after that was set up last begins first', async () => {

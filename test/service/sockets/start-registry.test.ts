@@ -104,6 +104,7 @@ describe('a shutdown that the program starts', () => {
 
   test('with a further signal also waits for after, and then ends the process', async () => {
     const order = []
+    vi.spyOn(process, 'exit').mockReturnValue()
     vi.spyOn(process, 'kill').mockImplementation((_, signal) => order.push(signal) > 0)
     const after = () => setTimeout(50).then(() => order.push('after'))
     const registry = await start({ after, settleMs: 0 })
@@ -131,7 +132,9 @@ describe('a shutdown that the program starts', () => {
       await clock.advance(200)
       await finished
       expect(warnings).toEqual([
-        expect.stringContaining(`within ${seconds} s, so shutdown() stops waiting. If it closes your app`),
+        expect.stringContaining(
+          `within ${seconds} s, so shutdown() or close() stops waiting. If it closes your app`,
+        ),
       ])
     },
   )

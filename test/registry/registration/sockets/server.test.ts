@@ -173,13 +173,13 @@ test.each(['waits for a signal', 'drains', 'has not begun'])(
     const signals = phase === 'drains' ? undefined : (['SIGUSR2'] as const)
     if (phase === 'has not begun') await registry.close()
     const stopped = registry.shutdown({ ...options, signals })
-    await registry.close()
+    const closed = registry.close()
     // A further request gives the shutdown the turns that it needs.
     const further = await begin(server, port, new Agent())
     further.response.end()
     await text(await further.answer)
     response.end('paid')
-    await stopped
+    await Promise.all([stopped, closed])
     expect([wasAnswered, await text(await answer), server.listening]).toEqual([true, 'paid', true])
   },
 )
@@ -200,9 +200,10 @@ test.each([
     graceMs,
     after: () => (wasClosed = stream.closed),
   })
-  await registry.close()
+  const closed = registry.close()
+  await once(registry.tracker, 'close')
   await new Promise((resolve) => session.ping(resolve))
   if (end === 'ends') stream.respond({}, { endStream: true })
-  await stopped
+  await Promise.all([stopped, closed])
   expect(wasClosed).toBe(end === 'ends')
 })

@@ -1,11 +1,15 @@
 import { constants } from 'node:os'
+import { inspect } from 'node:util'
 import { isMainThread } from 'node:worker_threads'
-import { setDeadline } from './time/deadline.ts'
-import { backgroundClock } from './time/system.ts'
-import { keyOfAllVersions, sharedByCopies } from './copies.ts'
+import { setDeadline } from '../time/deadline.ts'
+import { backgroundClock } from '../time/system.ts'
+import { keyOfAllVersions, sharedByCopies } from '../copies.ts'
 
 /** Whether this thread gets signals. Node passes them only to the main thread. */
 export const getsSignals = isMainThread
+
+/** pm2 sets this variable. */
+export const isUnderPm2 = (): boolean => process.env['pm_id'] !== undefined
 
 /** One stop often arrives twice: systemd and a terminal signal a whole group, whose parent passes the signal on. In ms. */
 const SAME_STOP_MS = 1_000
@@ -31,7 +35,7 @@ export interface SignalListener {
 
 /**
  * Calls back at the first of some signals. A repeat within a second is ignored. A later one ends the process, unless the
- * program handles it.
+ * program handles it, or it is the signal of a supervisor: that has SIGKILL, and a framework may raise the signal again.
  */
 export function onFirstSignal(
   wanted: readonly NodeJS.Signals[],
@@ -54,7 +58,8 @@ export function onFirstSignal(
       first = signal
       setDeadline(backgroundClock, () => (isSameStop = false), SAME_STOP_MS)
       callback(signal)
-    } else if (!isSameStop && !isHandled(signal)) endProcess(signal, 0)
+    } else if (!isSameStop && signal !== 'SIGTERM' && !isUnderPm2() && !isHandled(signal))
+      endProcess(signal, 0)
   }
   const finish = (): void => {
     if (!waiters().has(waiter)) return
@@ -100,26 +105,30 @@ function signalExitListeners(signal: NodeJS.Signals): number {
   return emitters.reduce((sum, emitter) => sum + (emitter?.count ?? 0), 0)
 }
 
-/** Ends this process as the signal would have. If it cannot, exits after `waitMs` with the code that a shell would report. */
+/** Runs the listeners of `exit`, and ends this process as the signal would have. Otherwise with the code that a shell would report. */
 function endProcess(signal: NodeJS.Signals, waitMs: number): void {
   for (const waiter of waiters()) waiter.stop()
-  if (raise(signal)) return
   const exit = (): never => process.exit(128 + constants.signals[signal])
-  if (waitMs === 0) exit()
-  else backgroundClock.setTimer(exit, waitMs)
+  // Linux drops a signal for the first process of a container, unless it has a handler.
+  if (process.pid === 1) return void (waitMs === 0 ? exit() : backgroundClock.setTimer(exit, waitMs))
+  const last = (): void => raise(signal)
+  process.once('exit', last)
+  try {
+    exit()
+  } catch (error) {
+    // An earlier listener has thrown it.
+    process.stderr.write(`${inspect(error)}\n`)
+  }
+  process.off('exit', last)
+  last()
 }
 
-/** Returns false if no signal can end this process. */
-function raise(signal: NodeJS.Signals): boolean {
-  // Linux drops a signal for the first process of a container, unless it has a handler.
-  if (process.pid === 1) return false
+function raise(signal: NodeJS.Signals): void {
   try {
     // Only `signal-exit` is left. It runs its hooks, and raises the signal itself.
     if (process.listenerCount(signal) > 0) process.emit(signal, signal)
     else process.kill(process.pid, signal)
-    return true
   } catch {
     // Windows cannot raise SIGHUP and SIGBREAK.
-    return false
   }
 }

@@ -1,5 +1,5 @@
 import { overhearMessages } from './parent-messages.ts'
-import { getsSignals, isHandled, onFirstSignal, type SignalListener } from './signals.ts'
+import { getsSignals, isHandled, isUnderPm2, onFirstSignal, type SignalListener } from './signals.ts'
 
 /** A signal, or `message` for the message `shutdown` of pm2. */
 export type StopCause = NodeJS.Signals | 'message'
@@ -19,8 +19,7 @@ export class StopListener {
       this.#isFatal = !isHandled(signal)
       this.#note(signal)
     })
-    if (takesMessage && process.env['pm_id'] !== undefined)
-      this.#endMessages = overhearMessages(this.#onMessage)
+    if (takesMessage && isUnderPm2()) this.#endMessages = overhearMessages(this.#onMessage)
   }
 
   get isRequested(): boolean {

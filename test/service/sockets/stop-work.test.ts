@@ -1,0 +1,280 @@
+import { once } from 'node:events'
+import * as http from 'node:http'
+import * as http2 from 'node:http2'
+import * as https from 'node:https'
+import { connect, type AddressInfo } from 'node:net'
+import { buffer, text } from 'node:stream/consumers'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket, WebSocketServer } from 'ws'
+import { deferred } from '../../../src/base/deferred.ts'
+import { httpHandler, serveHttp } from '../../../src/http/index.ts'
+import { createRegistry } from '../../../src/index.ts'
+import { serveProxy } from '../../../src/proxy/index.ts'
+import { serve } from '../../../src/service/index.ts'
+import { makeCertificate } from '../../support/certificate.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
+import { keptLog } from '../../support/kept-log.ts'
+
+const BILLING = { name: 'Billing', version: '1.0.0' }
+/** Longer than any test may take, so a shutdown that waits for all of it fails. */
+const QUICK = { settleMs: 0, graceMs: 3_600_000 }
+/** More than the buffers of two sockets hold. */
+const LARGE = Buffer.alloc(30_000_000)
+const host = '127.0.0.1'
+const ignore = () => undefined
+const never = new Promise(ignore)
+
+async function start(join: readonly string[] = []) {
+  const { logger, warnings } = keptLog()
+  const registry = await createRegistry({ cluster: CLUSTER, flush: 'eager', logger, join })
+  onTestFinished(() => registry.close())
+  return { registry, warnings }
+}
+
+async function offer(handler: Parameters<typeof serve>[2]) {
+  const started = await start()
+  if (typeof handler !== 'function') await once((handler as http.Server).listen(0, host), 'listening')
+  const registration = await serve(started.registry, BILLING, handler)
+  const server = typeof handler === 'function' ? registration.server! : (handler as http.Server)
+  return { ...started, registration, server, port: (server.address() as AddressInfo).port }
+}
+
+async function ask(port: number, path = '/', client: Pick<typeof http, 'get'> = http) {
+  const options = {
+    host,
+    port,
+    path,
+    rejectUnauthorized: false,
+    agent: false,
+    headers: { connection: 'keep-alive' },
+  }
+  const [response] = await once(client.get(options).on('error', ignore), 'response')
+  return response as http.IncomingMessage
+}
+
+/** A closing server ends an unused connection after half a second. So it has had that long to do harm. */
+async function untilSwept(port: number) {
+  const socket = connect(port, host).on('error', ignore).resume()
+  await once(socket, 'connect')
+  return { swept: new Promise((resolve) => socket.on('close', resolve)) }
+}
+
+describe('a response that has ended, but is still being sent', () => {
+  const sendLarge = (_, response) => void response.end(LARGE)
+
+  test.each([
+    ['the server of serve', () => sendLarge, http],
+    ['a given server', () => http.createServer(sendLarge), http],
+    ['HTTPS', async () => https.createServer(await makeCertificate(), sendLarge), https],
+    [
+      'HTTP/1 on a server for HTTP/2',
+      async () => http2.createSecureServer({ ...(await makeCertificate()), allowHTTP1: true }, sendLarge),
+      https,
+    ],
+  ])('arrives whole from %s', async (_, create, client) => {
+    const { registry, port, server, warnings } = await offer(await create())
+    const onClose = vi.fn()
+    server.on('close', onClose)
+    const { swept } = await untilSwept(port)
+    const response = await ask(port, '/', client)
+    const stopped = registry.shutdown(QUICK)
+    await swept
+    expect([server.listening, registry.closed]).toEqual([false, false])
+    expect(await buffer(response)).toHaveLength(LARGE.length)
+    await stopped
+    expect([warnings, onClose.mock.calls.length]).toEqual([[], 1])
+  })
+
+  test('arrives whole when the registration ends', async () => {
+    const { registration, port } = await offer(sendLarge)
+    const { swept } = await untilSwept(port)
+    const response = await ask(port)
+    registration.unregister()
+    await swept
+    expect(await buffer(response)).toHaveLength(LARGE.length)
+  })
+
+  test('is in the log if graceMs cuts it', async () => {
+    const { registry, port, warnings } = await offer(sendLarge)
+    ;(await ask(port)).on('error', ignore)
+    await registry.shutdown({ settleMs: 0, graceMs: 100 })
+    expect(warnings).toEqual([expect.stringContaining('cuts 1 response that is still being sent. Raise')])
+  })
+})
+
+describe('a handler of serve', () => {
+  /** Sends a request, and ends its connection when the handler has been called. */
+  async function leave({ port, server }, head = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n') {
+    const socket = connect(port, host).on('error', ignore)
+    socket.write(head)
+    const [, response] = await once(server, 'request')
+    socket.destroy()
+    if (!response.closed) await once(response, 'close')
+  }
+
+  const thenable = (promise: Promise<unknown>) => ({ then: promise.then.bind(promise) })
+
+  test.each([
+    ['that has answered', (work, response) => (response.end(), work)],
+    ['whose caller has gone', (work) => work],
+    ['that returns a thenable', (work) => thenable(work)],
+  ])('%s ends before after', async (_, handle) => {
+    const work = deferred()
+    const offered = await offer((_, response) => handle(work.promise, response))
+    const { swept } = await untilSwept(offered.port)
+    await leave(offered)
+    const after = vi.fn()
+    const stopped = offered.registry.shutdown({ ...QUICK, after })
+    await Promise.all([swept, once(offered.server, 'close')])
+    await new Promise(setImmediate)
+    expect(offered.registry.closed).toBe(false)
+    work.resolve()
+    await stopped
+    expect([after.mock.calls.length, offered.warnings]).toEqual([1, []])
+  })
+
+  test.each(['close', 'unregister'])('also ends before after if %s came first', async (first) => {
+    const work = deferred()
+    const offered = await offer(() => work.promise)
+    await leave(offered)
+    if (first === 'close') await offered.registry.close()
+    else await Promise.all([once(offered.server, 'close'), offered.registration.unregister()])
+    const steps: string[] = []
+    const stopped = offered.registry.shutdown({ ...QUICK, after: () => steps.push('after') })
+    // Another registry comes and goes meanwhile, which takes longer than a stop without work.
+    await (await start()).registry.shutdown({ settleMs: 100, until: ignore })
+    steps.push('handler')
+    work.resolve()
+    await stopped
+    expect(steps).toEqual(['handler', 'after'])
+  })
+
+  test('whose thenable fails gets a 500', async () => {
+    const { port } = await offer(() => thenable(Promise.reject(new Error('no card'))))
+    expect((await ask(port)).statusCode).toBe(500)
+  })
+
+  test('is counted once in the log if graceMs cuts it, and then does not hold up after', async () => {
+    const offered = await offer(({ url }, response) => (url === '/answered' && response.end(), never))
+    await text(await ask(offered.port, '/answered'))
+    void ask(offered.port).catch(ignore)
+    await once(offered.server, 'request')
+    void offered.registry.shutdown({ ...QUICK, after: ignore })
+    await offered.registry.shutdown({ graceMs: 200 })
+    expect(offered.warnings).toEqual([expect.stringContaining('cuts 1 open request, 1 running handler. ')])
+  })
+
+  test.each([
+    ['a stream', undefined, (response) => response.write('a')],
+    ['an upload', 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\na', ignore],
+  ])('whose caller left in the middle of %s does not hold up the stop', async (_, head, begin) => {
+    const offered = await offer((_, response) => (begin(response), never))
+    await leave(offered, head)
+    await offered.registry.shutdown(QUICK)
+    expect(offered.warnings).toEqual([])
+  })
+
+  test('whose caller left over graceMs ago does not hold up the stop', async () => {
+    const offered = await offer(() => never)
+    await leave(offered)
+    const leftAt = performance.now()
+    await expect.poll(() => performance.now() - leftAt, { timeout: 5_000 }).toBeGreaterThan(1_000)
+    await offered.registry.shutdown({ settleMs: 0, graceMs: 1_000 })
+    expect(offered.warnings).toEqual([])
+  })
+
+  test('that asks for the stop does not hold it up, but the others do', async () => {
+    const [work, stopped] = [deferred(), deferred()]
+    const { registry, port, server } = await offer(async ({ url }, response) => {
+      response.end()
+      await (url === '/stop' ? new Promise(setImmediate).then(() => registry.shutdown(QUICK)) : work.promise)
+      if (url === '/stop') stopped.resolve()
+    })
+    await text(await ask(port))
+    await Promise.all([once(server, 'close'), ask(port, '/stop').then(text)])
+    await new Promise(setImmediate)
+    expect(registry.closed).toBe(false)
+    work.resolve()
+    await stopped.promise
+  })
+
+  test.each([
+    ['before', 0],
+    ['after', 1],
+  ])('that awaits close() %s its response does not wait for itself', async (when, afterCount) => {
+    const [after, seen] = [vi.fn(), deferred<number>()]
+    const { registry, port, warnings } = await offer(async (_, response) => {
+      if (when === 'after') response.end()
+      await registry.close()
+      seen.resolve(after.mock.calls.length)
+      response.end()
+    })
+    const stopped = registry.shutdown({ ...QUICK, signals: ['SIGUSR2'], after })
+    await text(await ask(port))
+    await stopped
+    expect([await seen.promise, warnings]).toEqual([afterCount, []])
+  })
+})
+
+describe('a proxy', () => {
+  async function proxyTo(handler: http.RequestListener) {
+    const backend = await offer(handler)
+    new WebSocketServer({ server: backend.server }).on('connection', ignore)
+    const started = await start(backend.registry.addresses)
+    await started.registry.waitFor('Billing')
+    const proxy = await serveProxy(started.registry, {
+      host,
+      port: 0,
+      routes: [{ service: 'Billing', path: '/' }],
+    })
+    return { ...started, proxy, port: Number(new URL(proxy.url).port) }
+  }
+
+  test('accepts while until runs, and then sends a large response to its end', async () => {
+    const { registry, port, warnings } = await proxyTo((_, response) => response.end(LARGE))
+    const { swept } = await untilSwept(port)
+    const response = deferred<http.IncomingMessage>()
+    const stopped = registry.shutdown({ ...QUICK, until: async () => response.resolve(await ask(port)) })
+    await swept
+    expect(await buffer(await response.promise)).toHaveLength(LARGE.length)
+    await stopped
+    expect(warnings).toEqual([])
+  })
+
+  test.each([
+    ['shutdown', /the shutdown cuts 1 request through the proxy, 1 WebSocket through the proxy/],
+    ['proxy', /the proxy cuts 1 request through the proxy, 1 WebSocket through the proxy/],
+  ])('says what the graceMs of the %s cuts', async (what, line) => {
+    const { registry, proxy, port, warnings } = await proxyTo((_, response) => response.write('a'))
+    const page = new WebSocket(`ws://${host}:${port}`).on('error', ignore)
+    await once(page, 'open')
+    ;(await ask(port)).on('error', ignore)
+    const stopped = what === 'proxy' ? proxy.close({ graceMs: 50 }) : registry.shutdown({ graceMs: 50 })
+    await Promise.all([stopped, once(page, 'close')])
+    expect(warnings).toEqual([expect.stringMatching(line)])
+  })
+})
+
+describe('an event stream of the HTTP API', () => {
+  test("in the program's server ends with the drain, while the other routes answer", async () => {
+    const { registry, port, warnings } = await offer((request, response) => api(request, response))
+    const api = httpHandler(registry)
+    const other = http.createServer(api)
+    await once(other.listen(0, host), 'listening')
+    onTestFinished(() => void other.close())
+    const statusOf = async (path: string) =>
+      (await ask((other.address() as AddressInfo).port, path)).resume().statusCode
+    const stream = text(await ask(port, '/v1/events'))
+    const until = vi.fn(async () => [await statusOf('/v1/services'), await statusOf('/v1/events')])
+    await registry.shutdown({ ...QUICK, until })
+    expect([await stream, warnings]).toEqual([expect.stringContaining('draining'), []])
+    expect(until).toHaveResolvedWith([200, 503])
+  })
+
+  test('in its own server lasts until the node has left', async () => {
+    const { registry } = await offer(ignore)
+    const stream = text(await ask((await serveHttp(registry, { host, port: 0 })).port, '/v1/events'))
+    await registry.shutdown(QUICK)
+    expect(await stream).toContain('drained')
+  })
+})
