@@ -19,7 +19,6 @@ const INTERNALS = '^src/tracker/internals\\.ts$'
 const USERS_OF_INTERNALS = [
   '^src/tracker/(tracker|local-node|log/(tracker-log|alone-warning))\\.ts$',
   '^src/(registry/create-registry|presence/presence)\\.ts$',
-  '^src/(grpc/load-balancer|presence/postgres/marks|registry/registration/(handle|registrations|serving)|service/(serve|wait-report))\\.ts$',
 ]
 
 const only = (from, allowed) => ({

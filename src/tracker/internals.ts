@@ -32,8 +32,6 @@ export interface TrackerInternals {
   /** What each monitor tracks. */
   readonly monitored: Pick<MonitoredEntries, 'get' | 'topicsOf'>
   readonly closeHooks: Set<CloseHook>
-  /** Whether the node listens on all interfaces, even if `addresses` has only loopback for now. */
-  readonly isOnAllInterfaces: boolean
   /** A node as `nodes` returns it. Undefined for an unknown id. Cost: O(1). */
   readonly nodeInfo: (node: NodeId) => NodeInfo | undefined
   /** Whether `getByKey` has a result. Cost: O(1). */

@@ -97,7 +97,6 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
       stalled,
       monitored: this.#writes.monitored,
       closeHooks: new Set(),
-      isOnAllInterfaces: this.#options.transport.isOnAllInterfaces === true,
       nodeInfo: (node) => known.directory.infoOf(node),
       has: (topic, key) => known.replica.has(topic, key),
       countKeys: (topic) => known.replica.countKeys(topic),

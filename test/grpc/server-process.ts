@@ -11,9 +11,8 @@ const commands = {
   ): Promise<void> {
     const { server, address } = await listen((_, answer) => answer(null, options.name))
     const registry = await createRegistry({ ...options, flush: 'eager' })
-    registry.register({ name: 'Echo', version, address })
-    const until = () => new Promise((resolve) => server.tryShutdown(resolve))
-    void registry.shutdown({ signals: ['SIGTERM'], graceMs: 60_000, until })
+    registry.register({ name: 'Echo', version, address }, { server })
+    void registry.shutdown({ signals: ['SIGTERM'], graceMs: 600_000 })
   },
 }
 

@@ -337,6 +337,16 @@ describe('a stop', () => {
     expect(await stopWith(() => undefined)).toEqual({ seconds: 0, isOnline: false, problem: undefined })
   })
 
+  test('of a registry waits for them before after, without a call of saved', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { node, rows, enter } = await setUp(net)
+      enter('ada')
+      await net.run(5_000)
+      const after = vi.fn(() => rows.get('ada')!.online)
+      await net.settle(node.registry.shutdown({ after }))
+      expect(after).toHaveReturnedWith(false)
+    }))
+
   test('waits a minute for a database that is away, and says what is lost', async () => {
     const { seconds, problem } = await stopWith((pool) => (pool.failure = new Error('away')))
     expect([seconds, problem]).toEqual([60, expect.stringMatching(/^ROLLCALL_LAST_SEEN_LOST .*away$/)])

@@ -68,7 +68,7 @@ export async function drainingStuck(incident: Incident): Promise<void> {
   await incident.notice({ shows: [/billing-2 .* draining/] })
   await incident.look('What to do', { shows: [/billing-[13] .* ready/] })
   await incident.act('What to do', { on: stuck, shows: [new RegExp(`${client.ip}:`)] })
-  // An operator is slower than this drill, and a repeat within a second is the same stop.
+  // The drain must still run when its `settleMs` has passed.
   await setTimeout(1_500)
   assert.equal(stuck.child.end, undefined, 'the drain is stuck')
   await incident.act('What to do', { on: stuck })
