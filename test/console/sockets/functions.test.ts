@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { inspect } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
 import { openConsole, type ConsoleOptions } from '../../../src/console/server/console.ts'
 import { startRegistry as startService } from '../../../src/service/start-registry.ts'
@@ -138,4 +139,15 @@ test.each([[new Map()], [[]], ['presence'], [null]])('the context %o is refused'
     code: 'ROLLCALL_INVALID_ARGUMENT',
     message: expect.stringContaining('such as { presence }') as string,
   })
+})
+
+test('a registration prints what it is', async () => {
+  const { registry, path } = await open()
+  const mail = registry.register({ name: 'Mail', version: '1.0.0', address: 'a:1' })
+  const printed =
+    "RegistrationHandle { name: 'Mail', version: '1.0.0', address: 'a:1', state: 'ready', active: true }"
+  const inOneLine = (text: string): string => text.replaceAll(/\s+/g, ' ').trim()
+  expect(inOneLine(await runLines(path, 'registry.registrations()\n'))).toBe(`[ ${printed} ]`)
+  mail.unregister()
+  expect(inOneLine(inspect(mail))).toBe(printed.replace('true', 'false'))
 })
