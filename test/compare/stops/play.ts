@@ -30,6 +30,8 @@ export interface Outcome {
   readonly lateStates: readonly string[]
 }
 
+type Ports = Record<'service' | 'own' | 'handlers' | 'http2' | 'grpc' | 'proxy', number>
+
 const PROGRAM = fileURLToPath(new URL('program.mjs', import.meta.url))
 const HUNG_MS = 20_000
 /** More than the buffers of two sockets hold. */
@@ -146,7 +148,7 @@ async function beginWork(
   mayFinish: Promise<void>,
 ) {
   if (!readyLine.startsWith('ready')) return []
-  const { service: port, ...ports } = JSON.parse(readyLine.slice('ready '.length))
+  const { service: port, ...ports } = JSON.parse(readyLine.slice('ready '.length)) as Ports
   const host = '127.0.0.1'
   const ask = async (at: number, path: string, keepAlive = false) =>
     (
@@ -208,8 +210,12 @@ async function beginWork(
 function callGrpc(address: string): Promise<string> {
   const client = new Client(address, credentials.createInsecure(), { 'grpc.enable_http_proxy': 0 })
   return new Promise((resolve) =>
-    client.makeUnaryRequest('/Subject/Work', Buffer.from, String, 'pay', (_, answer) =>
-      resolve(answer ?? 'cut'),
+    client.makeUnaryRequest(
+      '/Subject/Work',
+      (name: string) => Buffer.from(name),
+      String,
+      'pay',
+      (_, answer) => resolve(answer ?? 'cut'),
     ),
   )
 }

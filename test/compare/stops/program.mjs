@@ -152,7 +152,7 @@ async function offerHandlers() {
 }
 
 async function offerHttp2() {
-  const server = createHttp2Server(async (_, response) => response.end(await work('http2')))
+  const server = createHttp2Server((_, response) => void work('http2').then((result) => response.end(result)))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   registry.register({ name: 'Http2', version: '1.0.0' }, { server })
   return server.address().port
@@ -163,8 +163,8 @@ async function offerGrpc() {
   const server = new Server()
   server.register(
     '/Subject/Work',
-    async (_, done) => done(null, await work('grpc')),
-    Buffer.from,
+    (_, done) => void work('grpc').then((result) => done(null, result)),
+    (result) => Buffer.from(result),
     String,
     'unary',
   )

@@ -324,7 +324,9 @@ describe('S3: after', () => {
   })
 
   describe('of two registries', () => {
-    async function startTwo(afters: (stopBoth: () => Promise<unknown>) => (() => unknown)[]) {
+    type Afters = (stopBoth: () => Promise<unknown>) => (() => unknown)[]
+
+    async function startTwo(afters: Afters) {
       const started = await start({ offers: false })
       const both = [started.registry, started.other]
       const each = afters(() => Promise.all(both.map((registry) => registry.shutdown({ graceMs: 100 }))))
@@ -334,10 +336,10 @@ describe('S3: after', () => {
 
     const once = (action: () => unknown, result?: unknown) => () => (result ??= action())
 
-    test.each([
+    test.each<[string, Afters]>([
       ['the same function', (stopBoth) => [stopBoth, stopBoth]],
       ['a function each', (stopBoth) => [() => stopBoth(), () => stopBoth()]],
-      ['one function that keeps its promise', (stopBoth) => Array(2).fill(once(stopBoth))],
+      ['one function that keeps its promise', (stopBoth) => Array<() => unknown>(2).fill(once(stopBoth))],
     ])('may await both shutdowns, with %s', async (_, afters) => {
       const { atMs, warnings } = await startTwo(afters)
       expect(atMs).toBeLessThan(1_000)

@@ -138,7 +138,10 @@ describe('a handler of serve', () => {
     const offered = await offer(() => work.promise)
     await leave(offered)
     if (first === 'close') await offered.registry.close()
-    else await Promise.all([once(offered.server, 'close'), offered.registration.unregister()])
+    else {
+      offered.registration.unregister()
+      await once(offered.server, 'close')
+    }
     const steps: string[] = []
     const stopped = offered.registry.shutdown({ ...QUICK, after: () => steps.push('after') })
     // Another registry comes and goes meanwhile, which takes longer than a stop without work.

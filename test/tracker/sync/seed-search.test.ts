@@ -7,7 +7,7 @@ function setUp() {
   const startedAt = clock.now()
   const dials: number[] = []
   const transport = { dialClosedSeeds: () => dials.push(clock.now() - startedAt) }
-  return { clock, dials, search: new SeedSearch(clock, transport as never) }
+  return { clock, dials, search: new SeedSearch(clock, transport) }
 }
 
 test('several waits share one dial a second, until the last has ended', async () => {
