@@ -51,10 +51,11 @@ export class RunningHandlers {
     response.on('close', () => {
       run.response = undefined
       if (running === undefined || !this.#runs.has(run)) return
-      // Such a handler often waits for ever: for the rest of the upload, or for room to write.
-      if (!response.writableEnded && (response.headersSent || !request.complete)) return run.release()
-      if (!response.writableEnded) run.leftAt = performance.now()
       abandoned.register(running, run)
+      if (response.writableEnded) return
+      run.leftAt = performance.now()
+      // Such a handler often waits for ever: for room to write, or for the rest of the upload.
+      if (response.headersSent || !request.complete) run.release()
     })
   }
 

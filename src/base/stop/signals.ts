@@ -110,7 +110,11 @@ function endProcess(signal: NodeJS.Signals, waitMs: number): void {
   for (const waiter of waiters()) waiter.stop()
   const exit = (): never => process.exit(128 + constants.signals[signal])
   // Linux drops a signal for the first process of a container, unless it has a handler.
-  if (process.pid === 1) return void (waitMs === 0 ? exit() : backgroundClock.setTimer(exit, waitMs))
+  if (process.pid === 1) {
+    if (waitMs === 0) exit()
+    else backgroundClock.setTimer(exit, waitMs)
+    return
+  }
   const last = (): void => raise(signal)
   process.once('exit', last)
   try {

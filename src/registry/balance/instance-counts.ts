@@ -158,7 +158,8 @@ export class InstanceCounts {
     const healthy = [...(this.#healthyKeys?.values() ?? [])].filter(
       (servedAt) => at - servedAt < KEYS.healthyMs,
     )
-    // If the instance has no healthy key, its share moves none. So each streak counts then.
+    // If no hash key has lately succeeded at this instance, a smaller share takes no working key away from it. So each new
+    // streak counts, even for a key that has just failed.
     if (
       healthy.length === 0 &&
       (kind === 'ok' || (kind !== 'rejected' && this.#errors + this.#abandoned === 0))

@@ -92,7 +92,10 @@ export class Drain {
   addUntil(until: Until, coversCalls: boolean): void {
     const { signal } = this.#bound
     this.#hasUntilForCalls ||= coversCalls
-    if (this.#untils.has(until)) return this.#advance()
+    if (this.#untils.has(until)) {
+      this.#advance()
+      return
+    }
     this.#untils.add(until)
     // A function that gets no time cannot be blamed. It is called nevertheless, because it may close a server.
     let hadTime = false
@@ -169,8 +172,9 @@ export class Drain {
 
   #settled(): void {
     if (this.#phase !== 'settling') return
+    // In this order, because its listeners may still add participants.
     this.stopAccepting()
-    if (this.#phase === 'settling') this.#phase = 'working'
+    this.#phase = 'working'
     this.#advance()
   }
 
@@ -180,9 +184,9 @@ export class Drain {
     const open = [...this.#participants].filter(([, state]) => state !== 'finished')
     if (open.some(([{ isLast }]) => isLast !== true)) return
     if (this.#hasUnseenCalls && !this.#hasUntilForCalls) return
-    if (open.length === 0) return this.end()
     this.#phase = 'last'
-    this.#finishWhere(() => true)
+    if (open.length === 0) this.end()
+    else this.#finishWhere(() => true)
   }
 
   #finishWhere(isDue: (participant: Participant) => boolean | undefined): void {

@@ -218,7 +218,7 @@ export class Registrations {
     const closer = participant instanceof ServerCloser ? participant : undefined
     this.#servers.set(server, closer)
     const remove = this.#parts.drain.add(participant)
-    outsideRequests(() => closer?.closed.then(() => this.#servers.delete(server)).then(remove))
+    void outsideRequests(() => closer?.closed.then(() => this.#servers.delete(server)).then(remove))
   }
 
   /** Replaces the levers that ignore probes. */
