@@ -5,7 +5,7 @@ const REGISTRY_API =
   '^src/registry/(api/.*|registry|operations/(doctor|journal)/types|definition/(address|validation))\\.ts$'
 
 /** The parts that only a sub-path of the package, or the command, loads. */
-const FACES = 'metrics|opentelemetry|console|http|cli|fetch|grpc|proxy|docker|presence|service'
+const FACES = 'metrics|console|http|page|cli|calls|docker|presence|service'
 
 /** It runs when the package is built, and only its result is in the package. */
 const BUILD_STEP = '^src/http/page/built-page\\.mjs$'
@@ -21,15 +21,17 @@ const USERS_OF_INTERNALS = [
   '^src/(registry/create-registry|presence/presence)\\.ts$',
 ]
 
-const only = (from, allowed) => ({
+/** @param except - a folder inside it that has a rule of its own */
+const only = (from, allowed, except) => ({
   name: `${from}-imports-only`,
   severity: 'error',
-  from: { path: `^src/${from}/`, pathNot: BUILD_STEP },
+  from: { path: `^src/${from}/`, pathNot: except === undefined ? BUILD_STEP : `^src/${from}/${except}/` },
   to: { pathNot: [`^src/${from}/`, '^src/base/', INTERNALS, ...allowed] },
 })
 
 /** The folders of the registry, the lowest first. The operations are above the core, which never imports them. */
 const REGISTRY_FOLDERS = [
+  'health',
   'api',
   'versions',
   'definition',
@@ -69,14 +71,17 @@ module.exports = {
       '^(node:)?(events|net|child_process|v8|worker_threads)$',
       '^node_modules/p-queue/',
     ]),
-    only('health', ['^(node:)?(events|https?|net|tls)$']),
-    only('registry', [
-      '^src/core/',
-      '^src/tracker/',
-      '^src/health/',
-      '^(node:)?(diagnostics_channel|events|http|net|tls)$',
-      '^node_modules/(@types/)?semver/',
-    ]),
+    only('registry/health', ['^(node:)?(events|https?|net|tls)$']),
+    only(
+      'registry',
+      [
+        '^src/core/',
+        '^src/tracker/',
+        '^(node:)?(diagnostics_channel|events|http|net|tls)$',
+        '^node_modules/(@types/)?semver/',
+      ],
+      'health',
+    ),
     ...REGISTRY_FOLDERS.map(downwards),
     only('transports', [
       '^src/core/',
@@ -84,21 +89,25 @@ module.exports = {
       '^node_modules/',
       '^(node:)?(fs|net|dns|os|path|crypto|events|stream/consumers|timers|worker_threads)(/promises)?$',
     ]),
-    only('opentelemetry', [
+    only('metrics/opentelemetry', [
       '^src/metrics/(definitions|naming|reading|samples)\\.ts$',
       '^src/tracker/tracker\\.ts$',
       REGISTRY_API,
       '^node_modules/@opentelemetry/api/',
     ]),
-    only('metrics', [
-      REGISTRY_API,
-      '^src/registry/(balance/hash|definition/instance)\\.ts$',
-      '^src/proxy/proxy\\.ts$',
-      '^src/health/types\\.ts$',
-      '^src/tracker/(tracker|types|diagnostics/diagnostics|sync/sync-counts)\\.ts$',
-      '^node_modules/prom-client/',
-      '^(node:)?events$',
-    ]),
+    only(
+      'metrics',
+      [
+        REGISTRY_API,
+        '^src/registry/(balance/hash|definition/instance)\\.ts$',
+        '^src/calls/proxy/proxy\\.ts$',
+        '^src/registry/health/types\\.ts$',
+        '^src/tracker/(tracker|types|diagnostics/diagnostics|sync/sync-counts)\\.ts$',
+        '^node_modules/prom-client/',
+        '^(node:)?events$',
+      ],
+      'opentelemetry',
+    ),
     only('console', [
       REGISTRY_API,
       '^src/registry/(diagnostics|forwarded-events)\\.ts$',
@@ -107,8 +116,8 @@ module.exports = {
       '^node_modules/(acorn|fast-string-width|prom-client)/',
       '^(node:)?(async_hooks|console|crypto|events|fs/promises|fs|module|net|os|path|readline|repl|stream|string_decoder|util|vm|worker_threads)$',
     ]),
-    only('settings', [
-      '^src/(create-options|profiles)\\.ts$',
+    only('node/settings', [
+      '^src/node/(create-options|profiles)\\.ts$',
       '^node_modules/@humanwhocodes/momoa/',
       '^(node:)?(fs|tty|util)$',
     ]),
@@ -120,18 +129,18 @@ module.exports = {
     ]),
     only('optional-packages', ['^node_modules/(@grpc/grpc-js|@opentelemetry/api|prom-client|undici)/']),
     only('cli', [
-      '^src/settings/',
+      '^src/node/settings/',
       REGISTRY_API,
       '^src/registry/observers/log-position\\.ts$',
       '^src/console/',
       '^src/http/(options|server)\\.ts$',
-      '^src/(proxy/(proxy|options|route-table)|docker/registrar|metrics/proxy)\\.ts$',
-      '^src/(create|create-options)\\.ts$',
+      '^src/(calls/proxy/(proxy|options|route-table)|docker/registrar|metrics/proxy)\\.ts$',
+      '^src/node/(create|create-options)\\.ts$',
       '^(node:)?timers/promises$',
       '^node_modules/(commander|eventsource-parser)/',
       '^(node:)?(events|https?|fs/promises|path)$',
     ]),
-    only('fetch', [
+    only('calls/http', [
       REGISTRY_API,
       '^src/tracker/ports\\.ts$',
       '^src/registry/(definition/definition|lookup/(query|selector)|versions/generation-cache)\\.ts$',
@@ -141,22 +150,22 @@ module.exports = {
     ]),
     only('service', [
       REGISTRY_API,
-      '^src/(create|create-options|core/json|health/(types|describe-failure)|console/server/console)\\.ts$',
+      '^src/(node/(create|create-options)|core/json|registry/health/(types|describe-failure)|console/server/console)\\.ts$',
       '^src/registry/(definition/(definition|local-addresses)|registration/(handle|observation|drain-options|grpc-server)|lifecycle/(lifecycle|options))\\.ts$',
       '^src/tracker/(log/(logger|join-progress)|monitors/follow)\\.ts$',
-      '^src/(fetch|settings|optional-packages)/',
+      '^src/(calls/http|node/settings|optional-packages)/',
       '^(node:)?(child_process|crypto|events|http|net|os|path|util)$',
     ]),
-    only('proxy', [
+    only('calls/proxy', [
       REGISTRY_API,
       '^src/registry/lookup/query\\.ts$',
       '^src/tracker/log/logger\\.ts$',
-      '^src/fetch/',
+      '^src/calls/http/',
       '^src/http/(requests/body|responses/(problem|response))\\.ts$',
       '^node_modules/undici/',
       '^(node:)?(events|http|net|stream)$',
     ]),
-    only('grpc', [
+    only('calls/grpc', [
       REGISTRY_API,
       '^src/registry/lookup/query\\.ts$',
       '^src/http/(requests/query-string|routes/router)\\.ts$',
@@ -165,14 +174,12 @@ module.exports = {
     only('docker', [
       REGISTRY_API,
       '^src/registry/(definition/definition|registration/handle)\\.ts$',
-      '^src/health/(types|probes/(http|tcp))\\.ts$',
+      '^src/registry/health/(types|probes/(http|tcp))\\.ts$',
       '^src/tracker/monitors/monitor\\.ts$',
-      '^src/settings/bounded-file\\.ts$',
+      '^src/node/settings/bounded-file\\.ts$',
       '^(node:)?(events|fs|https?|net|os|path|stream/consumers|timers/promises|util)$',
     ]),
     only('http', [
-      // Only for `page/client`, which has its own rule.
-      '^(node_modules/(preact|eventsource-parser)/|src/tracker/diagnostics/diagnostics\\.ts$)',
       '^src/registry/balance/lever-shares\\.ts$',
       REGISTRY_API,
       '^src/registry/(forwarded-events|lookup/query|definition/definition|registration/(drain-options|handle))\\.ts$',
@@ -181,7 +188,7 @@ module.exports = {
       '^(node:)?(buffer|crypto|http|net|timers/promises|util)$',
     ]),
     // It runs in a browser: of the rest it knows only types, and two pure rules.
-    only('http/page/client', [
+    only('page', [
       '^src/base/passwords\\.ts$',
       '^src/registry/(api/(types|lookups|levers|events|obedience)|operations/(doctor|journal)/types)\\.ts$',
       '^src/tracker/(ports|types|diagnostics/diagnostics)\\.ts$',
@@ -206,8 +213,8 @@ module.exports = {
     {
       name: 'nobody-imports-what-runs-in-a-browser',
       severity: 'error',
-      from: { path: '^src/', pathNot: '^src/http/page/client/' },
-      to: { path: '^src/http/page/client/' },
+      from: { path: '^src/', pathNot: '^src/page/' },
+      to: { path: '^src/page/' },
     },
     {
       name: 'nobody-imports-a-face',

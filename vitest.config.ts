@@ -8,7 +8,7 @@ const SOCKETS = [
   'test/docs/**/*.test.ts',
   'test/examples/**/*.test.ts',
   'test/generated/**/*.test.ts',
-  'test/health/probes/**/*.test.ts',
+  'test/registry/health/probes/**/*.test.ts',
   'test/hostile/**/*.test.ts',
   'test/processes/**/*.test.ts',
   'test/released/**/*.test.ts',
@@ -27,7 +27,7 @@ const MIXED = ['test/released/promises.extra.test.ts']
 /** Folders of tests that build networks out of network namespaces. They need root. */
 const HOSTS = ['test/hosts/**/*.test.ts']
 /** Folders of tests that look at the status page with a browser. */
-const BROWSER = ['test/http/browser/**/*.test.ts']
+const BROWSER = ['test/page/browser/**/*.test.ts']
 
 /** Most objects of the tests live shortly. These flags keep them in the young generation, where they cost less CPU. */
 const YOUNG_OBJECTS = ['--max-semi-space-size=64', '--no-allocation-site-pretenuring']
@@ -106,7 +106,7 @@ const real = (
  *
  * The tests of `src/<folder>` are in `test/<folder>`. The other folders of `test` are:
  *
- * - `cluster`, `profiles`: whole clusters in the simulation
+ * - `cluster`: whole clusters in the simulation
  * - `processes`, `hosts`: real processes, and real hosts with broken networks
  * - `promises`, `compare`: the checker of the promises, and the comparison of two commits
  * - `drills`: the drills of the runbooks, and the storms. `hosts` runs them

@@ -1,12 +1,12 @@
 import { BalancedPool } from 'undici'
-import { dispatcher, type CallError } from '../src/fetch/index.ts'
+import { dispatcher, type CallError } from '../src/calls/http/index.ts'
 import {
   callFaultyServers,
   type Failure,
   type Fault,
   type FaultOptions,
   type LoadResult,
-} from '../test/fetch/faulty-servers.ts'
+} from '../test/calls/http/faulty-servers.ts'
 import { burst } from './calls/burst.ts'
 import { cost } from './calls/cost.ts'
 import { callFaultyBrokers } from './calls/moleculer.ts'

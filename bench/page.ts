@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { setTimeout } from 'node:timers/promises'
 import type { CDPSession, Page } from 'playwright-core'
 import { publish } from './record/publish.ts'
-import { launch } from '../test/http/browser/browser.ts'
+import { launch } from '../test/page/browser/browser.ts'
 import { quantile } from './cluster/report.ts'
 import { formatTime, markdownTable } from './markdown.ts'
 

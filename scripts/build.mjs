@@ -29,8 +29,11 @@ const LIBP2P = /^(?:@chainsafe\/|@libp2p\/|@multiformats\/|libp2p$|uint8array)/
 const manifest = JSON.parse(await readFile('package.json', 'utf8'))
 const { exports, bin, dependencies } = manifest
 const nameOf = (file) => file.replace(/^\.\/dist\/|\.js$/g, '')
-const entries = Object.values(exports).flatMap((each) => (each.import ? [nameOf(each.import.default)] : []))
-const inputOf = (names) => Object.fromEntries(names.map((name) => [name, `src/${name}.ts`]))
+/** The file of each import path in `dist`, and its source. The types have the same folders as the source. */
+const entries = Object.values(exports).flatMap((each) =>
+  each.import ? [[nameOf(each.import.default), each.types.replace(/^\.\/dist\/cjs\/|\.d\.ts$/g, '')]] : [],
+)
+const inputOf = (pairs) => Object.fromEntries(pairs.map(([name, source]) => [name, `src/${source}.ts`]))
 const partOf = (names) => (id) => names.some((name) => id === name || id.startsWith(`${name}/`))
 const { resolve: locate } = createRequire(import.meta.url)
 
@@ -83,7 +86,7 @@ async function buildWithLicences({ plugins, ...options }) {
 
 async function buildModules() {
   await buildWithLicences({
-    input: inputOf([...entries, nameOf(bin.rollcall)]),
+    input: inputOf([...entries, [nameOf(bin.rollcall), nameOf(bin.rollcall)]]),
     external: partOf([...Object.keys(dependencies).filter((name) => !LIBP2P.test(name)), ...FOR_BROWSERS]),
     plugins: [pagePlugin, optionalPackages('esm')],
     output: { dir: 'dist', format: 'esm', chunkFileNames: 'chunks/[name]-[hash].js', comments },
@@ -115,8 +118,8 @@ async function buildCommonJs() {
 async function buildTypes() {
   const tsc = locate('typescript/bin/tsc')
   execFileSync(process.execPath, [tsc, '--project', 'tsconfig.build.json', '--noCheck'], { stdio: 'inherit' })
-  for (const name of entries) {
-    const types = posix.relative(dirname(name), `cjs/${name}.js`)
+  for (const [name, source] of entries) {
+    const types = posix.relative(dirname(name), `cjs/${source}.js`)
     await writeFile(`dist/${name}.d.ts`, `export * from './${types}'\n`.replace('./../', '../'))
   }
   // partysocket has a class for each kind of module, and the two do not fit each other. So these types exist twice.

@@ -1,9 +1,9 @@
 import { REGISTRAR_DEFAULTS } from '../src/docker/options.ts'
-import { CALLER_DEFAULTS } from '../src/fetch/options.ts'
+import { CALLER_DEFAULTS } from '../src/calls/http/options.ts'
 import { HTTP_DEFAULTS, HTTP_SERVER_DEFAULTS } from '../src/http/options.ts'
 import { METRICS_DEFAULTS } from '../src/metrics/naming.ts'
 import { PRESENCE_DEFAULTS } from '../src/presence/options.ts'
-import { PROXY_DEFAULTS } from '../src/proxy/options.ts'
+import { PROXY_DEFAULTS } from '../src/calls/proxy/options.ts'
 import { LOOKUP_DEFAULTS } from '../src/registry/lookup/query.ts'
 import { REGISTRY_DEFAULTS } from '../src/registry/options.ts'
 import { DRAIN_DEFAULTS } from '../src/registry/registration/drain-options.ts'
@@ -81,7 +81,7 @@ const advanced = (options: readonly Documented[]): Documented[] =>
 
 const network = [
   ...from('transports/libp2p/options', 'Libp2pTransportOptions', 'MeshOptions'),
-  ...from('create-options', 'NetworkOptions', 'ProfileOption', 'TrackerLogOption'),
+  ...from('node/create-options', 'NetworkOptions', 'ProfileOption', 'TrackerLogOption'),
 ]
 // `NetworkOptions` declares `transport` as users see it.
 const tracker = from('tracker/options', 'TrackerOptions').filter(({ name }) => name !== 'transport')
@@ -117,15 +117,19 @@ export const OPTION_TABLES = {
   serve: optionTable(serve, {}, 'paragraph'),
   createClient: optionTable(from('service/client', 'ClientOptions'), {}, 'paragraph'),
   lookups: optionTable(lookups, LOOKUP_DEFAULTS, 'paragraph'),
-  call: optionTable(from('fetch/options', 'RequestOptions'), {}, 'sentence'),
-  caller: optionTable(from('fetch/options', 'CallerOptions', 'FetchOptions'), CALLER_DEFAULTS, 'sentence'),
+  call: optionTable(from('calls/http/options', 'RequestOptions'), {}, 'sentence'),
+  caller: optionTable(
+    from('calls/http/options', 'CallerOptions', 'FetchOptions'),
+    CALLER_DEFAULTS,
+    'sentence',
+  ),
   presence: optionTable(from('presence/options', 'PresenceOptions'), PRESENCE_DEFAULTS, 'sentence'),
   lastSeen: optionTable(
     from('presence/postgres/last-seen', 'TableOptions', 'RecordOptions'),
     {},
     'paragraph',
   ),
-  proxy: optionTable(from('proxy/options', 'ProxyOptions'), PROXY_DEFAULTS, 'sentence'),
+  proxy: optionTable(from('calls/proxy/options', 'ProxyOptions'), PROXY_DEFAULTS, 'sentence'),
   registrar: optionTable(from('docker/options', 'RegistrarOptions'), REGISTRAR_DEFAULTS, 'sentence'),
   httpOptions: optionTable(
     from('http/options', 'HttpOptions', 'HttpServerOptions'),

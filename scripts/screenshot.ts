@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { serveHttp } from '../src/http/index.ts'
 import { createRegistry, type Registry } from '../src/index.ts'
-import { launch } from '../test/http/browser/browser.ts'
+import { launch } from '../test/page/browser/browser.ts'
 
 const secret = randomBytes(32).toString('hex')
 const start = (name: string, join: readonly string[]): Promise<Registry> =>

@@ -1,24 +1,24 @@
-export { createRegistry, createTracker } from './create.ts'
+export { createRegistry, createTracker } from './node/create.ts'
 export type {
   CreateRegistryOptions,
   CreateTrackerOptions,
   NetworkOptions,
   ProfileOption,
   TrackerLogOption,
-} from './create-options.ts'
+} from './node/create-options.ts'
 export type { Entry, NodeId } from './core/frame.ts'
 export type { Json, JsonInput, JsonObject } from './core/json.ts'
 export { ERROR_CODES, RollcallError } from './base/errors.ts'
 export type { RollcallErrorCode } from './base/errors.ts'
-export { eventLoopProbe } from './health/probes/event-loop.ts'
-export type { EventLoopProbeOptions } from './health/probes/event-loop.ts'
-export { httpProbe } from './health/probes/http.ts'
-export type { HttpProbeOptions } from './health/probes/http.ts'
-export { tcpProbe } from './health/probes/tcp.ts'
-export type { TcpTarget } from './health/probes/tcp.ts'
-export type { Check, HealthOptions, ProbeOptions, ProbeRun } from './health/types.ts'
-export { PROFILES } from './profiles.ts'
-export type { Profile, ProfileOptions } from './profiles.ts'
+export { eventLoopProbe } from './registry/health/probes/event-loop.ts'
+export type { EventLoopProbeOptions } from './registry/health/probes/event-loop.ts'
+export { httpProbe } from './registry/health/probes/http.ts'
+export type { HttpProbeOptions } from './registry/health/probes/http.ts'
+export { tcpProbe } from './registry/health/probes/tcp.ts'
+export type { TcpTarget } from './registry/health/probes/tcp.ts'
+export type { Check, HealthOptions, ProbeOptions, ProbeRun } from './registry/health/types.ts'
+export { PROFILES } from './node/profiles.ts'
+export type { Profile, ProfileOptions } from './node/profiles.ts'
 export type { CachedResolver, CachedResolverOptions } from './registry/lookup/cached-resolver.ts'
 export type {
   HistoryOptions,
@@ -122,8 +122,8 @@ export type {
   ViewedService,
 } from './registry/operations/doctor/types.ts'
 export type { ServiceWatch, Since, Snapshot, WatchOptions } from './registry/api/watches.ts'
-export { optionsFromEnv } from './settings/environment.ts'
-export type { EnvOptions } from './settings/environment.ts'
+export { optionsFromEnv } from './node/settings/environment.ts'
+export type { EnvOptions } from './node/settings/environment.ts'
 export type {
   DialDiagnostics,
   HeadDiagnostics,

@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import type * as fetch from '../../src/fetch/index.ts'
+import type * as fetch from '../../src/calls/http/index.ts'
 import type * as rollcall from '../../src/index.ts'
-import type * as proxy from '../../src/proxy/index.ts'
+import type * as proxy from '../../src/calls/proxy/index.ts'
 import type * as service from '../../src/service/index.ts'
 
 interface Entries {

@@ -1,7 +1,7 @@
 import { serveHttp } from '../../src/http/index.ts'
 import { createRegistry } from '../../src/registry/create-registry.ts'
-import { MemoryNetwork } from '../../src/transports/memory/network.ts'
-import { memoryTransport } from '../../src/transports/memory/transport.ts'
+import { MemoryNetwork } from '../../src/testing/memory/network.ts'
+import { memoryTransport } from '../../src/testing/memory/transport.ts'
 
 // Serves the page of a cluster of five nodes. Arguments: the numbers of instances and of services. It sends its URL to
 // the parent process. Each message of the parent makes one more instance unready.

@@ -1,5 +1,5 @@
 import { InvalidArgumentError, type Command } from 'commander'
-import { splitIds, splitList } from '../settings/values.ts'
+import { splitIds, splitList } from '../node/settings/values.ts'
 import { UsageError } from './exit.ts'
 
 /** The parser of a flag that can be repeated. */

@@ -3,8 +3,8 @@ import type { RequestOptions } from 'node:https'
 import { homedir } from 'node:os'
 import { join, posix } from 'node:path'
 import { RollcallError } from '../base/errors.ts'
-import { argumentError } from '../registry/api/check.ts'
-import { readBoundedFile } from '../settings/bounded-file.ts'
+import { argumentError } from '../base/validation.ts'
+import { readBoundedFile } from '../node/settings/bounded-file.ts'
 import type { RegistrarOptions } from './options.ts'
 
 /** How to connect to an engine. */

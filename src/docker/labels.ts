@@ -1,5 +1,5 @@
 import { RollcallError } from '../base/errors.ts'
-import { argumentError } from '../registry/api/check.ts'
+import { argumentError } from '../base/validation.ts'
 import { defineService } from '../registry/definition/definition.ts'
 import type { ServiceDefinition } from '../registry/api/types.ts'
 import { bestBinding, ingressOf, isInHostNetwork, rankedNetworks } from './addresses.ts'

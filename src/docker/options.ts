@@ -1,6 +1,6 @@
-import { checkGiven, checkOptions, isRecord } from '../registry/api/check.ts'
+import { checkGiven } from '../base/checks.ts'
 import { FIELD_FAULTS, numberFault } from '../registry/definition/validation.ts'
-import { MAX_TIMER_MS } from '../base/validation.ts'
+import { checkOptions, isRecord, MAX_TIMER_MS } from '../base/validation.ts'
 
 export interface RegistrarOptions {
   /** The engine: `unix:///path`, `tcp://host:port` or `npipe://…`. Default: `DOCKER_HOST`, or the socket of Docker. */

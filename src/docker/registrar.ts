@@ -1,6 +1,7 @@
 import { clearInterval, setInterval } from '../base/timers.ts'
 import { RollcallError } from '../base/errors.ts'
-import { argumentError, checkRegistry } from '../registry/api/check.ts'
+import { checkRegistry } from '../base/checks.ts'
+import { argumentError } from '../base/validation.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'
 import { Emitter } from '../base/emitter.ts'

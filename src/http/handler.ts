@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { RollcallError } from '../base/errors.ts'
 import type { Registry } from '../registry/registry.ts'
-import { checkRegistry } from '../registry/api/check.ts'
+import { checkRegistry } from '../base/checks.ts'
 import { HttpApi } from './http-api.ts'
 import type { Next } from './http-api.ts'
 import { resolveHttpOptions } from './options.ts'

@@ -1,5 +1,5 @@
 import type { EventEmitter } from 'node:events'
-import type { ProbeRun } from '../health/types.ts'
+import type { ProbeRun } from '../registry/health/types.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RegistryEvents, ServiceDownReason } from '../registry/api/events.ts'
 import type { Emitter } from '../base/emitter.ts'

@@ -1,7 +1,7 @@
 import { RollcallError } from '../base/errors.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Tracker } from '../tracker/tracker.ts'
-import { checkRegistryOrTracker } from '../registry/api/check.ts'
+import { checkRegistryOrTracker } from '../base/checks.ts'
 import { METRIC_NAMES, type MetricName } from './definitions.ts'
 import { EventCounters, partsOf } from './event-counters.ts'
 import type { Exemplars } from './exemplars.ts'

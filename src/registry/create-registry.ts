@@ -1,6 +1,6 @@
 import { internalsOf } from '../tracker/internals.ts'
 import { createTracker } from '../tracker/tracker.ts'
-import { checkOption, isRecord } from './api/check.ts'
+import { checkOption, isRecord } from '../base/validation.ts'
 import { splitRegistryOptions, type RegistryOptions } from './options.ts'
 import { Registry } from './registry.ts'
 

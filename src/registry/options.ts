@@ -1,5 +1,4 @@
-import { MAX_TIMER_MS } from '../base/validation.ts'
-import { checkOption, checkOptions } from './api/check.ts'
+import { checkOption, checkOptions, MAX_TIMER_MS } from '../base/validation.ts'
 import { checkLogger } from '../tracker/log/logger.ts'
 import type { TrackerOptions } from '../tracker/options.ts'
 import type { Clock, Random } from '../base/time/clock.ts'

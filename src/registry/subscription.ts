@@ -2,7 +2,7 @@ import { guarded } from '../base/owned-callbacks.ts'
 import { inThisContext } from '../base/context.ts'
 import { EventQueue } from '../base/emitter.ts'
 import { throwUncaught } from '../base/uncaught.ts'
-import { argumentError } from './api/check.ts'
+import { argumentError } from '../base/validation.ts'
 import type { RegistryEvents } from './api/events.ts'
 import type { Instance } from './api/types.ts'
 

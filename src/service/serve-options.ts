@@ -1,14 +1,14 @@
-import { MAX_TIMER_MS, printValue } from '../base/validation.ts'
-import type { HealthOptions } from '../health/types.ts'
-import { argumentError, checkGiven, checkOptions, flagFault } from '../registry/api/check.ts'
+import { argumentError, checkOptions, MAX_TIMER_MS, printValue } from '../base/validation.ts'
+import type { HealthOptions } from '../registry/health/types.ts'
+import { checkGiven, flagFault } from '../base/checks.ts'
 import { numberFault } from '../registry/definition/validation.ts'
 import {
   readObservation,
   WHEN_READY_FIELDS,
   type WhenReadyOptions,
 } from '../registry/registration/observation.ts'
-import { sourceError, variableSource } from '../settings/text-file.ts'
-import { unquote } from '../settings/values.ts'
+import { sourceError, variableSource } from '../node/settings/text-file.ts'
+import { unquote } from '../node/settings/values.ts'
 import { PROBE_PATHS } from './own-server.ts'
 
 export interface ServeOptions extends WhenReadyOptions {

@@ -1,5 +1,5 @@
-import { describeFailure } from '../health/describe-failure.ts'
-import type { ProbeRun } from '../health/types.ts'
+import { describeFailure } from '../registry/health/describe-failure.ts'
+import type { ProbeRun } from '../registry/health/types.ts'
 import type { Instance } from '../registry/api/types.ts'
 import type { RegistrationHandle } from '../registry/registration/handle.ts'
 import type { Registry } from '../registry/registry.ts'

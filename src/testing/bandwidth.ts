@@ -1,5 +1,5 @@
-import { ENVELOPE_BYTES } from '../transports/memory/reliable-stream.ts'
-import type { LinkMessage } from '../transports/memory/settings.ts'
+import { ENVELOPE_BYTES } from './memory/reliable-stream.ts'
+import type { LinkMessage } from './memory/settings.ts'
 
 /** One direction of a link that carries one message after the other. */
 export class Bandwidth {

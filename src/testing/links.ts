@@ -1,5 +1,5 @@
 import { checkOption } from '../base/validation.ts'
-import type { LinkMessage } from '../transports/memory/settings.ts'
+import type { LinkMessage } from './memory/settings.ts'
 import { Bandwidth } from './bandwidth.ts'
 import type { SeededRandom } from './random.ts'
 

@@ -1,12 +1,13 @@
 import { RollcallError } from '../base/errors.ts'
-import type { OpenSimulated } from '../fetch/connections.ts'
-import { argumentError, checkRegistry } from '../registry/api/check.ts'
+import type { OpenSimulated } from '../calls/http/connections.ts'
+import { checkRegistry } from '../base/checks.ts'
+import { argumentError } from '../base/validation.ts'
 import type { ServiceSpec } from '../registry/api/types.ts'
 import { defineService } from '../registry/definition/definition.ts'
 import type { RegistrationHandle } from '../registry/registration/handle.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { Host } from '../transports/memory/network.ts'
-import type { MemoryTransport } from '../transports/memory/transport.ts'
+import type { Host } from './memory/network.ts'
+import type { MemoryTransport } from './memory/transport.ts'
 import { SimulatedPool } from './calls/pool.ts'
 
 /**

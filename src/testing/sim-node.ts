@@ -3,14 +3,14 @@ import {
   splitCreateRegistryOptions,
   type CreateRegistryOptions,
   type ProfileOption,
-} from '../create-options.ts'
+} from '../node/create-options.ts'
 import type { RegistryOptions } from '../registry/options.ts'
 import { createRegistry } from '../registry/create-registry.ts'
 import type { Registry } from '../registry/registry.ts'
 import { resolveTrackerOptions } from '../tracker/options.ts'
 import type { ResolvedTrackerOptions } from '../tracker/options.ts'
 import type { Tracker } from '../tracker/tracker.ts'
-import type { MemoryTransport } from '../transports/memory/transport.ts'
+import type { MemoryTransport } from './memory/transport.ts'
 import type { SimulatedNetwork } from './network.ts'
 import { recordEvents } from './node-events.ts'
 import type { NodeEventName, RecordedEvent } from './node-events.ts'

@@ -271,6 +271,6 @@ export interface NetworkFacts {
   readonly isOnAllInterfaces?: boolean
   /** @internal Whether its network is simulated. A node on it has no log by default. */
   readonly isSimulated?: boolean
-  /** @internal An `OpenSimulated` of `src/fetch`, if a handler of a test answers at this origin. */
+  /** @internal An `OpenSimulated` of `src/calls/http`, if a handler of a test answers at this origin. */
   simulatedServer?(origin: string): unknown
 }

@@ -1,7 +1,7 @@
 import type { NodeId, SignedHead, Write } from '../../src/core/frame.ts'
 import type { Json } from '../../src/core/json.ts'
 import { simAddress, type SeededRandom } from '../../src/testing/index.ts'
-import { MemoryNetwork } from '../../src/transports/memory/network.ts'
+import { MemoryNetwork } from '../../src/testing/memory/network.ts'
 import { headText } from '../../src/wire/signed-head.ts'
 import type { SignedFrame } from '../../src/wire/split.ts'
 import { put, snapshotOf, type Owner } from '../hostile/signed-frames.ts'

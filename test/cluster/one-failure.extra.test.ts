@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
 import { cluster, haveMet, SimNode } from '../../src/testing/index.ts'
-import { MemoryTransport } from '../../src/transports/memory/transport.ts'
+import { MemoryTransport } from '../../src/testing/memory/transport.ts'
 import { encodeBeatRequest, encodeHint } from '../../src/wire/gossip.ts'
 import { effort } from '../support/effort.ts'
 import { beatsBy, behind, callsIn, DOWN_MS, hintsIn, named, neighboursOf } from './large.ts'

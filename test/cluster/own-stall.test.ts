@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { Check } from '../../src/health/types.ts'
+import type { Check } from '../../src/registry/health/types.ts'
 import { cluster, simulate, type SimNode } from '../../src/testing/index.ts'
 import { sleep } from '../../src/base/time/waits.ts'
 

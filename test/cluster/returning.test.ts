@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { PROFILES } from '../../src/profiles.ts'
+import { PROFILES } from '../../src/node/profiles.ts'
 import { cluster, type SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { decodeGossip, encodeBeatRequest } from '../../src/wire/gossip.ts'
 import { WIRE_LIMITS } from '../../src/wire/limits.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { PROFILES } from '../../src/profiles.ts'
+import { PROFILES } from '../../src/node/profiles.ts'
 import { cluster, from, type SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { encodeHint } from '../../src/wire/gossip.ts'
 import { effort } from '../support/effort.ts'

@@ -2,8 +2,8 @@ import { writeSync } from 'node:fs'
 import type { Socket } from 'node:net'
 import { openConsole } from '../../src/console/server/console.ts'
 import { createRegistry } from '../../src/registry/create-registry.ts'
-import { MemoryNetwork } from '../../src/transports/memory/network.ts'
-import { memoryTransport } from '../../src/transports/memory/transport.ts'
+import { MemoryNetwork } from '../../src/testing/memory/network.ts'
+import { memoryTransport } from '../../src/testing/memory/transport.ts'
 
 // A process with a console at the path in its first argument. It prints `open` when the console is open. After any line
 // on its standard input, it prints `hangs` and does so.

@@ -8,8 +8,8 @@ import type { AttachEnd } from '../../src/console/client/attach.ts'
 import type { RegistryOptions } from '../../src/registry/options.ts'
 import { createRegistry } from '../../src/registry/create-registry.ts'
 import type { Registry } from '../../src/registry/registry.ts'
-import { MemoryNetwork } from '../../src/transports/memory/network.ts'
-import { memoryTransport } from '../../src/transports/memory/transport.ts'
+import { MemoryNetwork } from '../../src/testing/memory/network.ts'
+import { memoryTransport } from '../../src/testing/memory/transport.ts'
 import { waitFor } from '../support/wait-for.ts'
 
 /** Starts a single node with the name `billing-1`. It closes at the end of the test. */

@@ -8,10 +8,10 @@ import { membersOf } from '../../scripts/doc-comments.ts'
 import { PAGES_WITH_TABLES, PLACE, TABLES, updateTables } from '../../scripts/reference-tables.ts'
 import { LABELS } from '../../src/docker/labels.ts'
 import { ERROR_CODES } from '../../src/base/errors.ts'
-import { CALL_CHANNELS } from '../../src/fetch/index.ts'
+import { CALL_CHANNELS } from '../../src/calls/http/index.ts'
 import { OPENAPI } from '../../src/http/openapi/openapi.ts'
 import { METRICS, PROXY_METRICS } from '../../src/metrics/definitions.ts'
-import { SECRET_VARIABLES, VARIABLES } from '../../src/settings/variable-names.ts'
+import { SECRET_VARIABLES, VARIABLES } from '../../src/node/settings/variable-names.ts'
 import { runCommand } from '../cli/run-command.ts'
 import { readPage, readPages, snippetsOf, tableUnder } from './pages.ts'
 
@@ -27,7 +27,7 @@ const namesIn = (file: string, name: string): string[] => membersOf(file, name).
 
 test.each([
   ['docker', 'Labels', [...LABELS, 'metadata.*'].map((label) => `rollcall.${label}`)],
-  ['proxy', 'Routes', namesIn('src/proxy/route-table.ts', 'ProxyRoute')],
+  ['proxy', 'Routes', namesIn('src/calls/proxy/route-table.ts', 'ProxyRoute')],
   ['reference/events', 'Registry events', namesIn('src/registry/api/events.ts', 'RegistryEvents')],
   ['reference/events', 'Tracker events', namesIn('src/tracker/types.ts', 'TrackerEvents')],
   ['reference/events', 'Tracing', Object.values(CALL_CHANNELS)],

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { ERROR_CODES } from '../../src/base/errors.ts'
-import { warnOfUnknownVariables } from '../../src/settings/variable-names.ts'
+import { warnOfUnknownVariables } from '../../src/node/settings/variable-names.ts'
 
 test('each variable in the source, the examples and the manual is known', () => {
   const codes = [...Object.keys(ERROR_CODES), 'ROLLCALL_NODES_PILE_UP', 'ROLLCALL_MONITOR_FORGOTTEN']

@@ -1,6 +1,6 @@
 import { subscribe } from 'node:diagnostics_channel'
 import { setTimeout } from 'node:timers/promises'
-import { CALL_CHANNELS, createFetch, type CallEvent } from '../../src/fetch/index.ts'
+import { CALL_CHANNELS, createFetch, type CallEvent } from '../../src/calls/http/index.ts'
 import type { Instance, NodeInfo, Registry } from '../../src/index.ts'
 import { monotonicNow } from '../processes/child-protocol.ts'
 

@@ -5,7 +5,7 @@ import { io, type Socket } from 'socket.io-client'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import type { PresenceDiff } from '../../src/presence/index.ts'
-import { launch, skipReason } from '../http/browser/browser.ts'
+import { launch, skipReason } from '../page/browser/browser.ts'
 import { Run } from './run.ts'
 
 test.skipIf(skipReason !== undefined)('presence: browsers see the users of a killed server go', async () => {

@@ -8,8 +8,8 @@ test('ERROR_CODES has exactly the codes that the source uses', async () => {
     (file) =>
       file.endsWith('.ts') &&
       file !== join('base', 'errors.ts') &&
-      file !== join('settings', 'environment.ts') &&
-      file !== join('settings', 'variable-names.ts'),
+      file !== join('node', 'settings', 'environment.ts') &&
+      file !== join('node', 'settings', 'variable-names.ts'),
   )
   const text = (await Promise.all(files.map((file) => readFile(join('src', file), 'utf8')))).join('\n')
   const used = new Set([...text.matchAll(/'(ROLLCALL_[A-Z_]+)'/g)].map(([, code]) => code))

@@ -1,5 +1,5 @@
 import cluster from 'node:cluster'
-import { createRegistry } from '../../src/create.ts'
+import { createRegistry } from '../../src/node/create.ts'
 import { serveHttp } from '../../src/http/server.ts'
 
 // A program with two workers, as `node:cluster` or PM2 runs it. Each worker sends its ports to the parent of the program.

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { PROFILES } from '../../src/profiles.ts'
+import { PROFILES } from '../../src/node/profiles.ts'
 import { CLUSTER } from '../support/cluster-name.ts'
 import { wait, prepare, print, SLACK_MS, startProcess, useProcesses } from './cluster.ts'
 import type { ChildCommands } from './child.ts'

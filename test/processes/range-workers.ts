@@ -1,5 +1,5 @@
 import cluster from 'node:cluster'
-import { createRegistry } from '../../src/create.ts'
+import { createRegistry } from '../../src/node/create.ts'
 
 // Three workers with the same options, as `node:cluster` or PM2 runs them. Each sends its address when it sees all others.
 

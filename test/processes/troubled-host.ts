@@ -2,9 +2,9 @@
 import { closeSync, openSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { openConsole } from '../../src/console/server/console.ts'
-import { createRegistry } from '../../src/create.ts'
-import { httpProbe } from '../../src/health/probes/http.ts'
-import { tcpProbe } from '../../src/health/probes/tcp.ts'
+import { createRegistry } from '../../src/node/create.ts'
+import { httpProbe } from '../../src/registry/health/probes/http.ts'
+import { tcpProbe } from '../../src/registry/health/probes/tcp.ts'
 import { serveHttp } from '../../src/http/index.ts'
 import { StateSaver } from '../../src/transports/libp2p/storage/state-saver.ts'
 

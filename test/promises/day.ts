@@ -1,4 +1,4 @@
-import { PROFILES } from '../../src/profiles.ts'
+import { PROFILES } from '../../src/node/profiles.ts'
 import { SeededRandom } from '../../src/testing/index.ts'
 import type { Options, Step, Story } from './story.ts'
 

@@ -10,7 +10,7 @@ import {
   type LinkMessage,
   type NodeClock,
 } from '../../src/testing/index.ts'
-import type { ConnectionEnd } from '../../src/transports/memory/connection.ts'
+import type { ConnectionEnd } from '../../src/testing/memory/connection.ts'
 import { releasedProject } from '../released/project.ts'
 import { FaultyClock } from './faulty-clock.ts'
 import { addressOf, route, seedsOf } from './layout.ts'

@@ -1,4 +1,4 @@
-import { PROFILES, type Profile } from '../../src/profiles.ts'
+import { PROFILES, type Profile } from '../../src/node/profiles.ts'
 import { SeededRandom, type SimNodeOptions } from '../../src/testing/index.ts'
 import { REACHES, seedsOf, type Layout } from './layout.ts'
 import { LAST_RELEASE } from '../released/project.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { createTracker } from '../../src/create.ts'
+import { createTracker } from '../../src/node/create.ts'
 import { createRegistry } from '../../src/registry/create-registry.ts'
 import { Monitor } from '../../src/tracker/monitors/monitor.ts'
 import { cluster, simAddress, simulate, SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'

@@ -10,8 +10,8 @@ import type { LookupResult } from '../../src/registry/api/lookups.ts'
 import { Monitor } from '../../src/tracker/monitors/monitor.ts'
 import type { Clock } from '../../src/base/time/clock.ts'
 import { systemClock } from '../../src/base/time/system.ts'
-import { MemoryNetwork } from '../../src/transports/memory/network.ts'
-import { memoryTransport } from '../../src/transports/memory/transport.ts'
+import { MemoryNetwork } from '../../src/testing/memory/network.ts'
+import { memoryTransport } from '../../src/testing/memory/transport.ts'
 import { waitFor } from '../support/wait-for.ts'
 
 const open: Registry[] = []

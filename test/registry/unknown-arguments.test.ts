@@ -1,5 +1,5 @@
 import { onTestFinished, describe, expect, test } from 'vitest'
-import { createRegistry, createTracker } from '../../src/create.ts'
+import { createRegistry, createTracker } from '../../src/node/create.ts'
 import { RollcallError } from '../../src/base/errors.ts'
 import { AcquiredPick } from '../../src/registry/balance/pick.ts'
 import { CachedResolver } from '../../src/registry/lookup/cached-resolver.ts'
@@ -9,8 +9,8 @@ import { Registry } from '../../src/registry/registry.ts'
 import { Watch } from '../../src/registry/watch/watch.ts'
 import { Lease, Monitor } from '../../src/tracker/monitors/monitor.ts'
 import { Tracker } from '../../src/tracker/tracker.ts'
-import { MemoryNetwork } from '../../src/transports/memory/network.ts'
-import { memoryTransport } from '../../src/transports/memory/transport.ts'
+import { MemoryNetwork } from '../../src/testing/memory/network.ts'
+import { memoryTransport } from '../../src/testing/memory/transport.ts'
 
 const S = { name: 'S', version: '1.0.0' }
 

@@ -4,7 +4,7 @@ import { symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { expect, test } from 'vitest'
 import { readAgentConfig } from '../../src/cli/agent/agent-config.ts'
-import { fileWith } from '../settings/files.ts'
+import { fileWith } from '../node/settings/files.ts'
 import { lacksHistory, LAST_RELEASE } from './project.ts'
 
 type Reader = typeof readAgentConfig

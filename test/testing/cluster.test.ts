@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { PROFILES } from '../../src/profiles.ts'
+import { PROFILES } from '../../src/node/profiles.ts'
 import {
   cluster,
   differences,

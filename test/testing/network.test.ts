@@ -3,7 +3,7 @@ import type { NodeId } from '../../src/core/frame.ts'
 import { SimulatedNetwork, SimulationFailure, simulate } from '../../src/testing/network.ts'
 import type { SimulatedNetworkOptions } from '../../src/testing/network.ts'
 import type { NodeClock } from '../../src/testing/virtual-clock.ts'
-import type { MemoryTransport } from '../../src/transports/memory/transport.ts'
+import type { MemoryTransport } from '../../src/testing/memory/transport.ts'
 import type { Channel, TransportEvents } from '../../src/tracker/ports.ts'
 
 interface Host {

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream'
 import { request } from 'undici'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { createFetch, dispatcher, type CallError } from '../../src/fetch/index.ts'
+import { createFetch, dispatcher, type CallError } from '../../src/calls/http/index.ts'
 import { createRegistry } from '../../src/index.ts'
 import { createClient } from '../../src/service/index.ts'
 import { cluster, MemoryNetwork, memoryTransport, serveInMemory, simulate } from '../../src/testing/index.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import type { CreateTrackerOptions } from '../../src/create-options.ts'
-import { createTracker as createDefaultTracker } from '../../src/create.ts'
+import type { CreateTrackerOptions } from '../../src/node/create-options.ts'
+import { createTracker as createDefaultTracker } from '../../src/node/create.ts'
 import { RollcallError } from '../../src/base/errors.ts'
 import {
   heartbeatPeriods,

@@ -1,13 +1,13 @@
 import type { ConsoleOptions } from '../../console/server/console.ts'
-import type { CreateRegistryOptions } from '../../create-options.ts'
+import type { CreateRegistryOptions } from '../../node/create-options.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { TOKEN_SYNTAX, type HttpServerOptions } from '../../http/options.ts'
-import { withVariables } from '../../settings/environment.ts'
-import { normalizeOptions } from '../../settings/normalize-options.ts'
-import { readSecretFile } from '../../settings/secrets.ts'
-import { fileSource, sourceError, type Warn } from '../../settings/text-file.ts'
-import { readTokenFile, readTokenVariable } from '../../settings/tokens.ts'
-import { splitIds, splitList, switchOf } from '../../settings/values.ts'
+import { withVariables } from '../../node/settings/environment.ts'
+import { normalizeOptions } from '../../node/settings/normalize-options.ts'
+import { readSecretFile } from '../../node/settings/secrets.ts'
+import { fileSource, sourceError, type Warn } from '../../node/settings/text-file.ts'
+import { readTokenFile, readTokenVariable } from '../../node/settings/tokens.ts'
+import { splitIds, splitList, switchOf } from '../../node/settings/values.ts'
 import { isRecord, printValue } from '../../base/validation.ts'
 import { isLogLevel, LOG_LEVELS } from './agent-log.ts'
 import type { LogLevel } from './agent-log.ts'
@@ -108,7 +108,7 @@ function sectionOf(name: string, section: unknown = {}): Options {
 }
 
 async function readConfig(path: string, warn: Warn): Promise<Options> {
-  const { readJsonFile } = await import('../../settings/json-file.ts')
+  const { readJsonFile } = await import('../../node/settings/json-file.ts')
   const config = readJsonFile(path, warn)
   if (!isRecord(config)) throw sourceError(fileSource(path), 'must contain a JSON object')
   return config

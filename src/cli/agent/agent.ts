@@ -1,6 +1,6 @@
 import { openConsole } from '../../console/server/console.ts'
 import { promRegistriesOf } from '../../console/server/metrics-text.ts'
-import { createRegistry } from '../../create.ts'
+import { createRegistry } from '../../node/create.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { resolveServerOptions, type MetricsSource } from '../../http/options.ts'
 import type { Registry } from '../../registry/registry.ts'

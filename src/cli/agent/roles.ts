@@ -1,8 +1,8 @@
 import { promRegistriesOf } from '../../console/server/metrics-text.ts'
 import { codeOf } from '../../console/path-errors.ts'
 import { RollcallError } from '../../base/errors.ts'
-import type { ProxiedRequest, ServiceProxy } from '../../proxy/proxy.ts'
-import type { ProxyRoute } from '../../proxy/route-table.ts'
+import type { ProxiedRequest, ServiceProxy } from '../../calls/proxy/proxy.ts'
+import type { ProxyRoute } from '../../calls/proxy/route-table.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Role } from './agent-config.ts'
 import type { AgentLog } from './agent-log.ts'
@@ -46,14 +46,14 @@ async function startProxy(
       'ROLLCALL_INVALID_OPTION',
       'the proxy needs --routes, or proxy.routes in the config file',
     )
-  const { readJsonFile } = await import('../../settings/json-file.ts')
+  const { readJsonFile } = await import('../../node/settings/json-file.ts')
   // The proxy checks them.
   const readRoutes = () =>
     (typeof routes === 'string'
       ? readJsonFile(routes, (message) => log.warn(message))
       : routes) as readonly ProxyRoute[]
   // Without undici, the loader of optional packages says what to install.
-  const { serveProxy } = await import('../../proxy/proxy.ts')
+  const { serveProxy } = await import('../../calls/proxy/proxy.ts')
   const proxy = await serveProxy(registry, { ...options, routes: readRoutes() })
   proxy.on('request', requestLogger(log))
   await addMetrics(proxy, registry)

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { RollcallError } from '../../base/errors.ts'
-import { checkRegistryOrTracker } from '../../registry/api/check.ts'
+import { checkRegistryOrTracker } from '../../base/checks.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { argumentError, checkOptions, isRecord } from '../../base/validation.ts'

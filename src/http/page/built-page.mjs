@@ -15,9 +15,9 @@ const notices = INLINED.map(
 // It is not minified, so that it stays readable in the browser.
 const { output } = await build({
   cwd: fileURLToPath(new URL('../../../', import.meta.url)),
-  input: 'src/http/page/client/main.tsx',
+  input: 'src/page/main.tsx',
   platform: 'browser',
-  tsconfig: 'src/http/page/client/tsconfig.json',
+  tsconfig: 'src/page/tsconfig.json',
   transform: { target: 'es2022' },
   output: { format: 'esm', comments: false },
   write: false,
@@ -25,7 +25,7 @@ const { output } = await build({
 const script = `/*! ${(await Promise.all(notices)).join('\n')}*/\n${output[0].code}`
 
 export const PAGE_FILES = {
-  '/': { type: 'text/html; charset=utf-8', body: await read('index.html') },
-  '/page.css': { type: 'text/css; charset=utf-8', body: await read('page.css') },
+  '/': { type: 'text/html; charset=utf-8', body: await read('../../page/index.html') },
+  '/page.css': { type: 'text/css; charset=utf-8', body: await read('../../page/page.css') },
   '/page.js': { type: 'text/javascript; charset=utf-8', body: script },
 }

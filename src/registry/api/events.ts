@@ -1,6 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { RollcallErrorCode } from '../../base/errors.ts'
-import type { ProbeRun } from '../../health/types.ts'
+import type { ProbeRun } from '../health/types.ts'
 import type { DownReason } from '../../tracker/types.ts'
 import type { Lever, LeverAuthor, LeverEndReason } from './levers.ts'
 import type { Instance } from './types.ts'

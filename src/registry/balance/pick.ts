@@ -1,4 +1,4 @@
-import { argumentError } from '../api/check.ts'
+import { argumentError } from '../../base/validation.ts'
 import { incarnationOf } from '../definition/instance.ts'
 import type { Instance } from '../api/types.ts'
 import type { CallOutcome, CallSymptom, LookupResult, ServicePick } from '../api/lookups.ts'

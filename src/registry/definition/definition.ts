@@ -1,7 +1,7 @@
 import { keyOfVersion, OTHER_COPY, sharedByCopies } from '../../base/copies.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
 import { RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
-import { argumentError, checkKeys, isRecord } from '../api/check.ts'
+import { argumentError, checkKeys, isRecord } from '../../base/validation.ts'
 import { metadataFault, schemaFault } from './schema.ts'
 import { checkTableSizes, copyMetadata, MAX_SERVICE_BYTES } from './size.ts'
 import { FIELD_FAULTS, functionNameFault, serviceNameFault, stateFault } from './validation.ts'

@@ -1,4 +1,4 @@
-import type { HealthReason } from '../../health/types.ts'
+import type { HealthReason } from '../health/types.ts'
 import type { Instance } from '../api/types.ts'
 
 const PROBE_REASONS: ReadonlyMap<string, string> = new Map<HealthReason, string>([

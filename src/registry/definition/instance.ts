@@ -1,7 +1,6 @@
 import type { Entry } from '../../core/frame.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
-import { printValue } from '../../base/validation.ts'
-import { isRecord } from '../api/check.ts'
+import { isRecord, printValue } from '../../base/validation.ts'
 import { completeCallOptions, mapValues, NOTHING, SERVICE_DEFAULTS } from './definition.ts'
 import { FIELD_FAULTS, serviceNameFault } from './validation.ts'
 import type { Fault } from './validation.ts'

@@ -1,7 +1,6 @@
 import { MAX_REASON_BYTES } from '../../core/frame.ts'
 import { labelFault, nameFault } from '../../core/name.ts'
-import { printValue, MAX_TIMER_MS } from '../../base/validation.ts'
-import { isRecord } from '../api/check.ts'
+import { isRecord, MAX_TIMER_MS, printValue } from '../../base/validation.ts'
 import { INSTANCE_STATES } from '../api/types.ts'
 import { parseVersion } from '../versions/version.ts'
 

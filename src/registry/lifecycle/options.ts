@@ -1,4 +1,4 @@
-import { argumentError, checkOptions } from '../api/check.ts'
+import { argumentError, checkOptions } from '../../base/validation.ts'
 import { checkDrain, DRAIN_FIELDS, type DrainOptions } from '../registration/drain-options.ts'
 
 export interface ShutdownOptions extends DrainOptions {

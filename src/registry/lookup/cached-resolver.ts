@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/time/clock.ts'
-import { argumentError } from '../api/check.ts'
+import { argumentError } from '../../base/validation.ts'
 import { numberFault } from '../definition/validation.ts'
 import type { ServiceView } from './service-view.ts'
 import type { Instance } from '../api/types.ts'

@@ -2,7 +2,7 @@ import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import type { RollcallError } from '../../base/errors.ts'
 import type { Random } from '../../base/time/clock.ts'
-import { checkOptions } from '../api/check.ts'
+import { checkOptions } from '../../base/validation.ts'
 import type { Instance, ServiceRef } from '../api/types.ts'
 import type {
   Explanation,

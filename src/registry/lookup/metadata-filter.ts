@@ -1,6 +1,5 @@
 import type { JsonObject } from '../../core/json.ts'
-import { printValue } from '../../base/validation.ts'
-import { isRecord } from '../api/check.ts'
+import { isRecord, printValue } from '../../base/validation.ts'
 import type { Fault } from '../definition/validation.ts'
 import type { MetadataFilter, MetadataValue } from '../api/lookups.ts'
 

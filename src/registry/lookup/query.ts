@@ -1,6 +1,5 @@
 import { labelFault } from '../../core/name.ts'
-import { MAX_TIMER_MS } from '../../base/validation.ts'
-import { argumentError, checkOptions } from '../api/check.ts'
+import { argumentError, checkOptions, MAX_TIMER_MS } from '../../base/validation.ts'
 import { isDefinition, refuseLookalike } from '../definition/definition.ts'
 import { hasCapability, hasFunction, metadataOf, stateOf } from '../definition/instance.ts'
 import type { ServiceEntry } from '../definition/instance.ts'

@@ -1,7 +1,7 @@
 import { ChurnMap } from '../../base/churn-map.ts'
 import type { Random } from '../../base/time/clock.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'
-import { isRecord } from '../api/check.ts'
+import { isRecord } from '../../base/validation.ts'
 import { GenerationCache } from '../versions/generation-cache.ts'
 import { instanceId, type ServiceEntry } from '../definition/instance.ts'
 import type { LookupCounts } from './lookup-counts.ts'

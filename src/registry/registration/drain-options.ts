@@ -1,5 +1,4 @@
-import { MAX_TIMER_MS } from '../../base/validation.ts'
-import { argumentError, checkOptions } from '../api/check.ts'
+import { argumentError, checkOptions, MAX_TIMER_MS } from '../../base/validation.ts'
 import { numberFault } from '../definition/validation.ts'
 
 /** How an instance, or a whole registry, ends without a lost call. */

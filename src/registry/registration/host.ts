@@ -1,6 +1,6 @@
 import type { Server } from 'node:net'
 import type { Clock, Random } from '../../base/time/clock.ts'
-import type { HealthOptions, ProbeRun } from '../../health/types.ts'
+import type { HealthOptions, ProbeRun } from '../health/types.ts'
 import type { Lease, Monitor } from '../../tracker/monitors/monitor.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { RegistryNode } from '../api/node.ts'

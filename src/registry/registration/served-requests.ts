@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server } from 'node:net'
 import { BoundedMap } from '../../base/bounded-map.ts'
 import type { Clock } from '../../base/time/clock.ts'
-import { PROBE_HEADER } from '../../health/probes/http.ts'
+import { PROBE_HEADER } from '../health/probes/http.ts'
 import { RequestWindow } from './request-window.ts'
 
 const MAX_CALLERS = 256

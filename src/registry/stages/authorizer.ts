@@ -1,7 +1,7 @@
 import type { NodeId } from '../../core/frame.ts'
 import { blame, guarded } from '../../base/owned-callbacks.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
-import { argumentError, isRecord } from '../api/check.ts'
+import { argumentError, isRecord } from '../../base/validation.ts'
 import { toInstance, type ServiceEntry } from '../definition/instance.ts'
 import { FIELD_FAULTS } from '../definition/validation.ts'
 import type { Authorize } from '../api/types.ts'

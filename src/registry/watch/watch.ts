@@ -1,6 +1,7 @@
 import { guarded } from '../../base/owned-callbacks.ts'
 import { inThisContext } from '../../base/context.ts'
-import { argumentError, checkOptions, checkSignal, isRecord } from '../api/check.ts'
+import { checkSignal } from '../../base/checks.ts'
+import { argumentError, checkOptions, isRecord } from '../../base/validation.ts'
 import { FILTER_FIELDS, readQuery, STALE_FIELDS } from '../lookup/query.ts'
 import type { Query } from '../lookup/query.ts'
 import { positionOf } from './position.ts'

@@ -1,6 +1,6 @@
 import { ReadableStream, type ReadableStreamDefaultController } from 'node:stream/web'
 import { hasTag } from '../../base/realms.ts'
-import type { Host } from '../../transports/memory/network.ts'
+import type { Host } from '../memory/network.ts'
 import { Socket, type Piece, type RequestHead, type SocketOwner } from './socket.ts'
 
 type Handler = (request: Request) => Response | Promise<Response>

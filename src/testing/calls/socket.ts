@@ -1,6 +1,6 @@
 import Denque from 'denque'
-import { ReliableStream, type LinkEnd } from '../../transports/memory/reliable-stream.ts'
-import type { NetworkSettings } from '../../transports/memory/settings.ts'
+import { ReliableStream, type LinkEnd } from '../memory/reliable-stream.ts'
+import type { NetworkSettings } from '../memory/settings.ts'
 
 type HeaderList = [name: string, value: string][]
 

@@ -1,4 +1,4 @@
-import type { createFetch } from '../../../src/fetch/index.ts'
+import type { createFetch } from '../../../src/calls/http/index.ts'
 import type { Balance, Registry, ServicePick } from '../../../src/index.ts'
 import type { VirtualClock } from '../../../src/testing/index.ts'
 import type { Fault } from './faults.ts'

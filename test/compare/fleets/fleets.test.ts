@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createFetch } from '../../../src/fetch/index.ts'
+import { createFetch } from '../../../src/calls/http/index.ts'
 import * as testing from '../../../src/testing/index.ts'
 import { FAULTS } from './faults.ts'
 import { drawFleet, type Fleet } from './fleet.ts'

@@ -1,4 +1,4 @@
-import type { createFetch } from '../../../src/fetch/index.ts'
+import type { createFetch } from '../../../src/calls/http/index.ts'
 import * as present from '../../../src/testing/index.ts'
 import { pickingClient, realClient, TIMEOUT_MS, type Reply } from './clients.ts'
 import { CALLS_PER_PAGE, type Request } from './faults.ts'

@@ -2,8 +2,8 @@
 import { isMainThread, threadId, Worker } from 'node:worker_threads'
 import { openConsole } from '../../../src/console/server/console.ts'
 import { createRegistry } from '../../../src/registry/create-registry.ts'
-import { MemoryNetwork } from '../../../src/transports/memory/network.ts'
-import { memoryTransport } from '../../../src/transports/memory/transport.ts'
+import { MemoryNetwork } from '../../../src/testing/memory/network.ts'
+import { memoryTransport } from '../../../src/testing/memory/transport.ts'
 
 const transport = memoryTransport(new MemoryNetwork(), { address: '/memory/a' })
 await openConsole(await createRegistry({ transport, name: `thread-${threadId}` }))

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { openConsole } from '../../../src/console/server/console.ts'
 import { serveHttp } from '../../../src/http/index.ts'
-import { serveProxy } from '../../../src/proxy/index.ts'
+import { serveProxy } from '../../../src/calls/proxy/index.ts'
 import type { Registry } from '../../../src/registry/registry.ts'
 import { makeFolder, startRegistry } from '../../console/fixtures.ts'
 

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { build, type Rolldown } from 'vite'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
-import { launch, skipReason } from '../../http/browser/browser.ts'
+import { launch, skipReason } from '../../page/browser/browser.ts'
 import { mustSkip } from '../../support/programs.ts'
 import { createSite, type Server } from './site.ts'
 

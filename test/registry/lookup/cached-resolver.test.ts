@@ -3,8 +3,8 @@ import type { CachedResolver, CachedResolverOptions } from '../../../src/registr
 import { createRegistry } from '../../../src/registry/create-registry.ts'
 import type { Registry } from '../../../src/registry/registry.ts'
 import { VirtualClock } from '../../../src/testing/index.ts'
-import { MemoryNetwork } from '../../../src/transports/memory/network.ts'
-import { memoryTransport } from '../../../src/transports/memory/transport.ts'
+import { MemoryNetwork } from '../../../src/testing/memory/network.ts'
+import { memoryTransport } from '../../../src/testing/memory/transport.ts'
 
 const open: Registry[] = []
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { describeFailure } from '../../../src/health/describe-failure.ts'
+import { describeFailure } from '../../../src/registry/health/describe-failure.ts'
 import { cluster, SimulatedNetwork, type SimNode } from '../../../src/testing/index.ts'
 import { keptLog } from '../../support/kept-log.ts'
 

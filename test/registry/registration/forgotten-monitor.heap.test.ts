@@ -4,8 +4,8 @@ import type { Registry } from '../../../src/registry/registry.ts'
 import type { RegistrationHandle } from '../../../src/registry/registration/handle.ts'
 import type { RegisterOptions } from '../../../src/registry/registration/registrations.ts'
 import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
-import { MemoryNetwork } from '../../../src/transports/memory/network.ts'
-import { memoryTransport } from '../../../src/transports/memory/transport.ts'
+import { MemoryNetwork } from '../../../src/testing/memory/network.ts'
+import { memoryTransport } from '../../../src/testing/memory/transport.ts'
 import { collectAll, collectUntil, recordWarnings } from '../../tracker/monitors/garbage.ts'
 
 async function start(): Promise<Registry> {

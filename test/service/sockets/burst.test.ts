@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { createFetch } from '../../../src/fetch/index.ts'
+import { createFetch } from '../../../src/calls/http/index.ts'
 import { createClient } from '../../../src/service/index.ts'
-import { addServer, hangs, localRegistry, LONG_MS, says } from '../../fetch/servers.ts'
+import { addServer, hangs, localRegistry, LONG_MS, says } from '../../calls/http/servers.ts'
 
 const WEB = { name: 'Web', version: '1.0.0' }
 const TIMEOUT_MS = 1_000

@@ -1,7 +1,15 @@
 import { describe, expect, test } from 'vitest'
-import { CallError as FetchCallError, createFetch } from '../../../src/fetch/index.ts'
+import { CallError as FetchCallError, createFetch } from '../../../src/calls/http/index.ts'
 import { CallError, createClient } from '../../../src/service/index.ts'
-import { addServer, echoes, hangs, localRegistry, LONG_MS, redirects, says } from '../../fetch/servers.ts'
+import {
+  addServer,
+  echoes,
+  hangs,
+  localRegistry,
+  LONG_MS,
+  redirects,
+  says,
+} from '../../calls/http/servers.ts'
 
 const WEB = { name: 'Web', version: '1.0.0', timeoutMs: LONG_MS }
 const textOf = async (call) => (await call).text()

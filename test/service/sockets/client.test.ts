@@ -1,6 +1,6 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { CALL_CHANNELS } from '../../../src/fetch/index.ts'
+import { CALL_CHANNELS } from '../../../src/calls/http/index.ts'
 import { createClient } from '../../../src/service/index.ts'
 import {
   addServer,
@@ -12,7 +12,7 @@ import {
   registerWeb,
   resets,
   says,
-} from '../../fetch/servers.ts'
+} from '../../calls/http/servers.ts'
 
 const WEB = { name: 'Web', version: '1.0.0', timeoutMs: LONG_MS }
 

@@ -8,7 +8,7 @@ import openApiClient from 'openapi-fetch'
 import { expect, test } from 'vitest'
 import { billingRouter, type Router } from '../../../examples/trpc/router.ts'
 import { createClient } from '../../../src/service/index.ts'
-import { addServer, localRegistry, LONG_MS } from '../../fetch/servers.ts'
+import { addServer, localRegistry, LONG_MS } from '../../calls/http/servers.ts'
 
 const WEB = { name: 'Web', version: '1.1.0', functions: { 'pay/0': {}, 'refund/0': {} }, timeoutMs: LONG_MS }
 

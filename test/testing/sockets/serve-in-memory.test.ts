@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { createRegistry } from '../../../src/index.ts'
-import { serveProxy } from '../../../src/proxy/index.ts'
+import { serveProxy } from '../../../src/calls/proxy/index.ts'
 import { MemoryNetwork, memoryTransport, serveInMemory } from '../../../src/testing/index.ts'
 
 const Billing = { name: 'Billing', version: '2.1.0' }

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { RollcallError } from '../../../src/base/errors.ts'
-import { createTracker } from '../../../src/create.ts'
+import { createTracker } from '../../../src/node/create.ts'
 import { cluster, simulate, SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
 import { writeLine, type Logger } from '../../../src/tracker/log/logger.ts'
 import { internalsOf } from '../../../src/tracker/internals.ts'

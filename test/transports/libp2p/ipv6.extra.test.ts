@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { createTracker } from '../../../src/create.ts'
+import { createTracker } from '../../../src/node/create.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { hasIPv6 } from '../../support/loopback.ts'
 

@@ -4,7 +4,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createRegistry, createTracker } from '../../../src/index.ts'
 import { libp2pTransport } from '../../../src/transports/libp2p/index.ts'
-import { fileWith } from '../../settings/files.ts'
+import { fileWith } from '../../node/settings/files.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 
 const SECRET = 'the secret of this year'

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import { createRegistry } from '../../../src/create.ts'
+import { createRegistry } from '../../../src/node/create.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { freePort } from '../../support/free-port.ts'
 import { until } from './harness.ts'

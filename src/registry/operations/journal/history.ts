@@ -1,5 +1,6 @@
 import type { NodeId } from '../../../core/frame.ts'
-import { checkGiven, checkOptions } from '../../api/check.ts'
+import { checkGiven } from '../../../base/checks.ts'
+import { checkOptions } from '../../../base/validation.ts'
 import { checkName } from '../../lookup/query.ts'
 import type { Journal } from './journal.ts'
 import {

@@ -1,7 +1,7 @@
 import type { RegistryNode } from '../../api/node.ts'
 import type { NodeInfo } from '../../../tracker/types.ts'
 import { incarnationOf, instanceId, ownerOf } from '../../definition/instance.ts'
-import type { ProbeRun } from '../../../health/types.ts'
+import type { ProbeRun } from '../../health/types.ts'
 import type { Instance } from '../../api/types.ts'
 import type { Lever, LeverAuthor, LeverEndReason } from '../../api/levers.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'

@@ -1,4 +1,4 @@
-import { isRecord } from '../../api/check.ts'
+import { isRecord } from '../../../base/validation.ts'
 import { instanceId, stateOf, type ServiceEntry, type ServiceMeta } from '../../definition/instance.ts'
 import type { DegradedReason } from '../../api/events.ts'
 import { describeLever } from '../../api/describe-lever.ts'

@@ -1,4 +1,5 @@
-import { argumentError, checkGiven, checkOptions } from '../../api/check.ts'
+import { checkGiven } from '../../../base/checks.ts'
+import { argumentError, checkOptions } from '../../../base/validation.ts'
 import { explainService } from '../../lookup/explain.ts'
 import { LOOKUP_FIELDS, readQuery, type Query, type QueryContext } from '../../lookup/query.ts'
 import type { Explanation } from '../../api/lookups.ts'

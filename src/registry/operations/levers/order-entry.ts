@@ -1,7 +1,6 @@
 import type { Entry } from '../../../core/frame.ts'
 import type { Json } from '../../../core/json.ts'
-import { printValue } from '../../../base/validation.ts'
-import { isRecord } from '../../api/check.ts'
+import { isRecord, printValue } from '../../../base/validation.ts'
 import { numberFault } from '../../definition/validation.ts'
 import type { Order } from './order-book.ts'
 import { readSpec, type CheckedSpec } from './spec.ts'

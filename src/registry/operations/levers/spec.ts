@@ -1,6 +1,5 @@
 import { labelFault, nameFault } from '../../../core/name.ts'
-import { printValue } from '../../../base/validation.ts'
-import { isRecord } from '../../api/check.ts'
+import { isRecord, printValue } from '../../../base/validation.ts'
 import { FIELD_FAULTS, MAX_NAME_BYTES, numberFault, serviceNameFault } from '../../definition/validation.ts'
 import type { Fault } from '../../definition/validation.ts'
 import type { LeverKind, LeverScope, LeverSpec } from '../../api/levers.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { createRegistry } from '../../../../src/registry/create-registry.ts'
-import { MemoryNetwork } from '../../../../src/transports/memory/network.ts'
-import { memoryTransport } from '../../../../src/transports/memory/transport.ts'
+import { MemoryNetwork } from '../../../../src/testing/memory/network.ts'
+import { memoryTransport } from '../../../../src/testing/memory/transport.ts'
 import { heapUsed } from '../../../support/heap-used.ts'
 
 const MB = 1024 * 1024

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest'
-import { createRegistry } from '../../../../src/create.ts'
+import { createRegistry } from '../../../../src/node/create.ts'
 import type { Registry } from '../../../../src/registry/registry.ts'
 import { libp2pTransport, type ReloadableTransport } from '../../../../src/transports/libp2p/index.ts'
 import { delay, Recorder, until } from '../harness.ts'

@@ -1,0 +1,39 @@
+import { readOptions, readQueryString } from '../../http/requests/query-string.ts'
+import { decodeParameter } from '../../http/routes/router.ts'
+import { argumentError } from '../../base/validation.ts'
+import { FILTER_FIELDS, LOOKUP_FIELDS, STALE_FIELDS } from '../../registry/lookup/query.ts'
+import type { FilterOptions, LookupOptions } from '../../registry/api/lookups.ts'
+import type { WatchOptions } from '../../registry/api/watches.ts'
+
+/** The parts of a target such as `rollcall:///Billing?requirement=~>2.0&zone=north`. */
+export interface GrpcTarget {
+  readonly service: string
+  readonly requirement: string | undefined
+  /** Chooses the instance of a call. */
+  readonly lookup: LookupOptions | undefined
+  /** Chooses the instances to connect to. */
+  readonly watch: WatchOptions | undefined
+  readonly filters: FilterOptions | undefined
+  /** For the balance `hash`: the metadata of a call that has its key. */
+  readonly keyHeader: string | undefined
+}
+
+/** The name of the service, still percent-encoded. */
+export const encodedNameOf = (path: string): string => path.split('?', 1)[0] ?? ''
+
+/** Reads the part after `rollcall:///`. The registry checks the values. Throws `ROLLCALL_INVALID_ARGUMENT`. */
+export function readTarget(path: string): GrpcTarget {
+  const name = encodedNameOf(path)
+  const query = readQueryString(path.slice(name.length + 1), ['requirement', 'keyHeader', ...LOOKUP_FIELDS])
+  const keyHeader = query.get('keyHeader')
+  if ((query.get('balance') === 'hash') !== (keyHeader !== undefined || query.has('key')))
+    throw argumentError('The target', path, 'balance=hash needs keyHeader or key, and they need balance=hash')
+  return {
+    service: decodeParameter(name),
+    requirement: query.get('requirement'),
+    lookup: readOptions(query, LOOKUP_FIELDS),
+    filters: readOptions(query, FILTER_FIELDS),
+    watch: readOptions(query, [...FILTER_FIELDS, ...STALE_FIELDS]),
+    keyHeader,
+  }
+}

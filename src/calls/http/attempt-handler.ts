@@ -1,0 +1,156 @@
+import type { Duplex } from 'node:stream'
+import type { Dispatcher } from 'undici'
+import { clearTimeout, setTimeout } from '../../base/timers.ts'
+import type { Context } from '../../base/context.ts'
+import { closeOf, type Close } from './connections.ts'
+import { rawHeadersOf } from './legacy-handler.ts'
+
+type Handler = Dispatcher.DispatchHandler
+type Controller = Dispatcher.DispatchController
+export type Headers = Parameters<NonNullable<Handler['onResponseStart']>>[2]
+
+/** The call that an attempt belongs to. The handler of the caller sees it as the controller of its request. */
+export interface AttemptOwner extends Controller {
+  /**
+   * The async context of the caller. A connection serves many callers, so its events do not run in that context by
+   * themselves.
+   */
+  readonly context: Context
+  /** The final response begins. Returns false if another attempt follows. */
+  responded(status: number, headers: Headers): boolean
+  /** The response is complete, or the connection was upgraded with this status. */
+  completed(upgradeStatus?: number): void
+  failed(why: 'unreachable' | 'reset', error: Error): void
+  /** The instance has ended the request, and has sent no byte of a response. */
+  closed(how: Close, error: Error): void
+  /** Returns the `Location` that the caller gets for this one. */
+  locationFor(location: string): string
+}
+
+/** A longer body of an unwanted response is not read to its end. Its connection is closed instead. */
+const MAX_DISCARDED_BYTES = 65_536
+
+/** Errors of undici that the request itself causes. */
+const REQUEST_FAULTS: readonly unknown[] = [
+  'UND_ERR_INVALID_ARG',
+  'UND_ERR_NOT_SUPPORTED',
+  'UND_ERR_REQ_CONTENT_LENGTH_MISMATCH',
+]
+
+/** Receives the events of one attempt from undici. It passes the response on to the caller while the attempt is wanted. */
+export class AttemptHandler implements Handler {
+  /** Undefined until there is a connection. */
+  controller: Controller | undefined
+  readonly #context: Context
+  readonly #caller: Handler
+  /** Undefined when the attempt is no longer wanted. */
+  #owner: AttemptOwner | undefined
+  #cancelled: Error | undefined
+  /** Undefined until the first byte of a response, and 0 until its status. */
+  #status: number | undefined
+  /** The bytes of the body that have not arrived yet. NaN if the response has no `Content-Length`. */
+  #missingBytes = NaN
+  #discardedBytes = 0
+  #discardTimer: NodeJS.Timeout | undefined
+
+  constructor(owner: AttemptOwner, caller: Handler) {
+    this.#owner = owner
+    this.#caller = caller
+    this.#context = owner.context
+  }
+
+  /** Whether the instance may have got the request. */
+  get isSent(): boolean {
+    return this.controller !== undefined
+  }
+
+  cancel(reason: Error): void {
+    this.#owner = undefined
+    this.#cancelled = reason
+    this.controller?.abort(reason)
+  }
+
+  onRequestStart(controller: Controller): void {
+    this.controller = controller
+    if (this.#cancelled !== undefined) controller.abort(this.#cancelled)
+  }
+
+  onResponseStarted(): void {
+    this.#status = 0
+  }
+
+  onResponseStart({ rawHeaders }: Controller, status: number, headers: Headers, statusText?: string): void {
+    this.#status = status
+    this.#missingBytes = Number(headers['content-length'])
+    const owner = this.#owner
+    if (owner === undefined) return
+    this.#context.runInAsyncScope(() => {
+      if (status >= 200 && !owner.responded(status, headers)) {
+        // Another attempt follows, so nobody wants this response. Its body is still read, so that the connection can be
+        // used again. It usually arrives with the headers, and gets a second at most.
+        this.#discardTimer = setTimeout(() => this.#stopDiscarding(), 1_000).unref()
+        this.#owner = undefined
+        return
+      }
+      const { location } = headers
+      const passed =
+        typeof location === 'string' ? { ...headers, location: owner.locationFor(location) } : headers
+      // Early versions of undici 7 give no raw headers, and a newer `fetch` reads only those.
+      owner.rawHeaders = (passed === headers ? rawHeaders : undefined) ?? rawHeadersOf(passed)
+      this.#caller.onResponseStart?.(owner, status, passed, statusText)
+    })
+  }
+
+  onResponseData(controller: Controller, chunk: Buffer): void {
+    const owner = this.#owner
+    if (owner !== undefined) this.#context.runInAsyncScope(() => this.#caller.onResponseData?.(owner, chunk))
+    else if ((this.#discardedBytes += chunk.length) > MAX_DISCARDED_BYTES) this.#stopDiscarding()
+    // The caller may pause at the last bytes of the body. If the server closed the connection during that pause, the
+    // response would fail although it is complete. So it goes on to its end.
+    if ((this.#missingBytes -= chunk.length) === 0) controller.resume()
+  }
+
+  onResponseEnd({ rawTrailers }: Pick<Controller, 'rawTrailers'>, trailers: Headers): void {
+    this.#finish((owner) => {
+      owner.completed()
+      owner.rawTrailers = rawTrailers ?? null
+      this.#caller.onResponseEnd?.(owner, trailers)
+    })
+  }
+
+  onRequestUpgrade({ rawHeaders }: Controller, status: number, headers: Headers, socket: Duplex): void {
+    this.#finish((owner) => {
+      owner.completed(status)
+      owner.rawHeaders = rawHeaders ?? rawHeadersOf(headers)
+      this.#caller.onRequestUpgrade?.(owner, status, headers, socket)
+    })
+  }
+
+  onResponseError(_: Controller, error: NodeJS.ErrnoException): void {
+    // A 204 or 304 has no body, but may have a `Content-Length`. undici 7 then reports a missing body as an error,
+    // although the response is complete.
+    if (this.#status === 304 || this.#status === 204) {
+      this.onResponseEnd({}, {})
+      return
+    }
+    this.#finish((owner) => {
+      const close = this.#status === undefined ? closeOf(error) : undefined
+      if (REQUEST_FAULTS.includes(error.code)) owner.abort(error)
+      else if (!this.isSent) owner.failed('unreachable', error)
+      else if (close !== undefined) owner.closed(close, error)
+      else owner.failed('reset', error)
+    })
+  }
+
+  #stopDiscarding(): void {
+    this.cancel(new Error('the response is not needed'))
+  }
+
+  /** @param tell - is called if the caller gets this end */
+  #finish(tell: (owner: AttemptOwner) => void): void {
+    const owner = this.#owner
+    this.#owner = undefined
+    if (this.#discardTimer !== undefined) clearTimeout(this.#discardTimer)
+    if (owner !== undefined) this.#context.runInAsyncScope(tell, undefined, owner)
+  }
+}

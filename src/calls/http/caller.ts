@@ -1,0 +1,152 @@
+import { Readable } from 'node:stream'
+import type { Agent, Dispatcher } from 'undici'
+import { RollcallError } from '../../base/errors.ts'
+import type { Clock } from '../../base/time/clock.ts'
+import type { Registry } from '../../registry/registry.ts'
+import type { ServiceRef } from '../../registry/api/types.ts'
+import { GenerationCache } from '../../registry/versions/generation-cache.ts'
+import { Call, type CallContext, type CallRequest } from './call.ts'
+import {
+  Exchange,
+  isIterator,
+  isStream,
+  type CallHandler,
+  type ExchangeParts,
+  type HttpRequest,
+} from './exchange.ts'
+import { hostHandler } from './host-handler.ts'
+import { nonEmptyPath } from './links.ts'
+import type { OneService } from './one-service.ts'
+import type { CallPlan, ResolvedCallerOptions } from './options.ts'
+import { Pools } from './pools.ts'
+import { RetryBudget } from './retry-budget.ts'
+import { undici } from './undici-api.ts'
+import { isLong } from './upload.ts'
+
+/** RFC 9110, section 9.2.2. */
+const isIdempotentMethod = (method: string): boolean =>
+  method === 'GET' || ['HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE'].includes(method)
+
+/** A longer body of `fetch` is not kept in memory for a retry. */
+const MAX_REPLAYED_BYTES = 1_048_576
+
+/** Services whose retry budget is remembered. */
+const MAX_BUDGETS = 1_024
+
+/** Sends requests to services. Its calls share the connections and the retry budgets. */
+export class Caller {
+  readonly clock: Clock
+  readonly #context: CallContext
+  readonly #parts: ExchangeParts
+  readonly #running = new Set<Exchange>()
+  #agent: Agent | undefined
+  /** The global `fetch` and the number of pauses when the connections were opened. */
+  #fetch: unknown = globalThis.fetch
+  #pauses = 0
+  #closing: Promise<void> | undefined
+  #onIdle = (): void => undefined
+
+  /** Throws `ROLLCALL_PACKAGE_ABSENT` or `ROLLCALL_PACKAGE_MISMATCH`. */
+  constructor(registry: Registry, options: ResolvedCallerOptions, oneService?: OneService) {
+    undici()
+    const clock = (this.clock = registry.clock)
+    const budgets = new GenerationCache<string, RetryBudget>(MAX_BUDGETS)
+    const budgetOf = (service: string): RetryBudget => {
+      let budget = budgets.get(service)
+      if (budget === undefined) budgets.set(service, (budget = new RetryBudget(options)))
+      return budget
+    }
+    this.#context = { registry, clock, budgetOf, oneService }
+    this.#parts = { pools: new Pools(registry, options.pool), clock, onEnd: this.#onEnd }
+  }
+
+  /** Starts a call. Never throws: the handler gets every error. */
+  send(
+    service: ServiceRef,
+    plan: CallPlan,
+    request: HttpRequest,
+    handler: CallHandler,
+    findService?: CallRequest['findService'],
+  ): Exchange {
+    this.#renewConnections()
+    const { method, headers, body } = request
+    const path = nonEmptyPath(request.path)
+    const isIdempotent = plan.idempotent ?? request.idempotent ?? isIdempotentMethod(method)
+    const isOnce = isStream(body) || isIterator(body)
+    const replayedBytes = isOnce && isIdempotent ? lengthOfShortFetchBody(request) : undefined
+    const isStreamed = isOnce && replayedBytes === undefined
+    const isRepeatable = isIdempotent && !isStreamed
+    const call = new Call(this.#context, {
+      service,
+      findService,
+      plan: this.#context.oneService?.planFor(plan, path) ?? plan,
+      method,
+      path,
+      headers,
+      isRepeatable,
+      isUpload: isStreamed || isLong(body),
+    })
+    const exchange = new Exchange(call, this.#parts, request, handler)
+    this.#running.add(exchange)
+    if (this.#closing !== undefined || !this.#context.registry.lifecycle.allowsCalls)
+      exchange.abort(new RollcallError('ROLLCALL_CLOSED', 'The registry or this caller is closed'))
+    else exchange.start(isIdempotent, replayedBytes)
+    return exchange
+  }
+
+  /** Sends a request to a host that is not a service. It uses no global dispatcher, because that may be this one. */
+  sendToHost(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
+    this.#renewConnections()
+    return (this.#agent ??= new (undici().Agent)()).dispatch(request, hostHandler(handler))
+  }
+
+  /**
+   * Drops all open connections in two cases. If the global `fetch` was replaced, a test may have installed a mock that
+   * also intercepts sockets, but only new ones. And if this process was paused, a server may have closed a connection,
+   * although Node has not read that yet.
+   */
+  #renewConnections(): void {
+    const { pauses } = this.#context.registry.local.thaw
+    const { fetch } = globalThis
+    if ((this.#fetch === fetch && this.#pauses === pauses) || this.#closing !== undefined) return
+    this.#pauses = pauses
+    this.#fetch = fetch
+    this.#parts.pools.close()
+    this.#agent?.close(() => undefined)
+    this.#agent = undefined
+  }
+
+  /** Refuses new calls, waits for the others, and closes all connections. Idempotent. */
+  close(): Promise<void> {
+    this.#closing ??= new Promise<void>((resolve) => {
+      this.#onIdle = resolve
+      if (this.#running.size === 0) resolve()
+      this.#context.oneService?.close()
+    }).then(async () => {
+      this.#parts.pools.close()
+      if (this.#agent?.destroyed === false) await this.#agent.close()
+    })
+    return this.#closing
+  }
+
+  /** Like `close`, but aborts the running calls. */
+  destroy(reason: Error = new RollcallError('ROLLCALL_CLOSED', 'The caller was destroyed')): Promise<void> {
+    const closing = this.close()
+    for (const exchange of this.#running) exchange.abort(reason)
+    void this.#agent?.destroy(reason)
+    return closing
+  }
+
+  readonly #onEnd = (exchange: Exchange): void => {
+    this.#running.delete(exchange)
+    if (this.#running.size === 0) this.#onIdle()
+  }
+}
+
+/** `fetch` turns every body into a generator. It sets the length only for a body that was in memory, such as a string. */
+function lengthOfShortFetchBody({ body, headers }: HttpRequest): number | undefined {
+  if (!isStream(body) || body instanceof Readable) return undefined
+  const header = Object.entries(headers ?? {}).find(([name]) => name.toLowerCase() === 'content-length')
+  const length = Number(header?.[1])
+  return length <= MAX_REPLAYED_BYTES ? length : undefined
+}

@@ -1,0 +1,81 @@
+import { Dispatcher } from 'undici'
+import { isError } from '../../base/realms.ts'
+import { checkOptions } from '../../base/validation.ts'
+import type { Registry } from '../../registry/registry.ts'
+import { Caller } from './caller.ts'
+import { modernHandler } from './legacy-handler.ts'
+import { DEFAULT_DOMAIN, planOf, REQUEST_FIELDS, resolveFetchOptions } from './options.ts'
+import type { CallPlan, FetchOptions, RequestOptions } from './options.ts'
+import { globalFetch } from './other-urls.ts'
+import { Route, withOneLength, type ClientParts } from './route.ts'
+
+/** On Node 20, `undici.request` gives each request a hidden class of its own, so each read of a field is slow. Copies share one. */
+const HAS_SLOW_OPTIONS = process.version.startsWith('v20.')
+
+/**
+ * Creates an undici dispatcher that calls services. `http://billing.rollcall/invoices/7` goes to an instance of `Billing`.
+ * Other URLs work as usual. Use it with `undici.request`, `fetch` or `setGlobalDispatcher`.
+ *
+ * A failed call gives a `CallError`. Throws as `registry.lookup` for invalid options, and `ROLLCALL_PACKAGE_MISMATCH`
+ * if undici is too old.
+ *
+ * The global `fetch` wraps every error in a `TypeError`, whose `cause` is the `CallError`. A host name has no upper case, so
+ * a call fails if two services differ only in case. Under a wrapper of `fetch` that merges or caches requests, as in
+ * Next.js, use `createFetch` instead: calls with different options have the same URL.
+ *
+ * @example
+ * await fetch('http://billing.rollcall/invoices/7', { dispatcher: dispatcher(registry) })
+ */
+export function dispatcher(registry: Registry, options: FetchOptions = {}): ServiceDispatcher {
+  const resolved = resolveFetchOptions(registry, options)
+  const caller = new Caller(registry, resolved.caller)
+  const { domain = DEFAULT_DOMAIN } = options
+  return new ServiceDispatcher(
+    { registry, clock: caller.clock, caller, domain, isBound: false, fetchOther: globalFetch },
+    resolved.plan,
+  )
+}
+
+/** See `dispatcher`. */
+export class ServiceDispatcher extends Dispatcher {
+  // Not `#private`: `compose` of undici wraps a dispatcher in a proxy.
+  private readonly parts: ClientParts
+  private readonly route: Route
+
+  /** @internal Use `dispatcher`. */
+  constructor(parts: ClientParts, plan: CallPlan) {
+    super()
+    this.parts = parts
+    this.route = new Route(parts, plan)
+  }
+
+  /**
+   * Returns a dispatcher with further options, such as the `key` of one call. It is cheap, and shares the connections with this
+   * one. Throws `ROLLCALL_INVALID_ARGUMENT`.
+   */
+  with(options: RequestOptions): ServiceDispatcher {
+    checkOptions(options, REQUEST_FIELDS)
+    return new ServiceDispatcher(this.parts, planOf(options, this.route.plan))
+  }
+
+  override dispatch(options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
+    const request = withOneLength(HAS_SLOW_OPTIONS ? Object.assign({}, options) : options)
+    const modern = modernHandler(handler)
+    return this.route.send(request, modern) !== undefined || this.parts.caller.sendToHost(request, modern)
+  }
+
+  /** Refuses new calls, waits for the running ones, and closes the connections to all instances. */
+  override close(): Promise<void>
+  override close(callback: () => void): void
+  override close(callback?: () => void): Promise<void> {
+    return this.parts.caller.close().then(callback)
+  }
+
+  /** Like `close`, but aborts the running calls. */
+  override destroy(error?: Error | null): Promise<void>
+  override destroy(...args: [callback: () => void] | [error: Error | null, callback: () => void]): void
+  override destroy(...args: (Error | null | undefined | (() => void))[]): Promise<void> {
+    const error = args.find((arg) => isError(arg))
+    return this.parts.caller.destroy(error).then(args.find((arg) => typeof arg === 'function'))
+  }
+}

@@ -1,0 +1,83 @@
+import type { Dispatcher } from 'undici'
+import { deferred } from '../../base/deferred.ts'
+import { RollcallError } from '../../base/errors.ts'
+import { hasTag, isAbortSignal, isError } from '../../base/realms.ts'
+import { setDeadline } from '../../base/time/deadline.ts'
+import { setTimeout } from '../../base/timers.ts'
+import { nameOf } from '../../registry/lookup/query.ts'
+import { lateError } from './attempts.ts'
+import type { Exchange } from './exchange.ts'
+import { modernHandler } from './legacy-handler.ts'
+import { outgoingOf } from './outgoing.ts'
+import { responseOf } from './response.ts'
+import { withOneLength, type Route } from './route.ts'
+import { onAbort } from './signals.ts'
+import { acceptsLegacy, undici } from './undici-api.ts'
+
+/**
+ * The timer around the option `fetch` fires so long after the deadline, ms. If the call has reached an instance, its
+ * own time-out then comes first, and that error says more.
+ */
+const LATER_MS = 50
+
+/** Gives a call to a `fetch`, with a dispatcher that leads to the service. It also ends a call that waits in that function. */
+export async function throughFetch(
+  fetch: typeof globalThis.fetch,
+  route: Route,
+  url: URL,
+  init: RequestInit,
+): Promise<Response> {
+  let last: Exchange | undefined
+  const dispatch: Dispatcher['dispatch'] = (given, handler) => {
+    const request = withOneLength(given)
+    last = route.send(request, modernHandler(handler))
+    return (
+      last !== undefined ||
+      undici()
+        .getGlobalDispatcher()
+        .dispatch(request, acceptsLegacy() ? handler : modernHandler(handler))
+    )
+  }
+  const { signal } = init
+  const { leftMs, clock } = route
+  const answer = fetch(url.href, { ...init, dispatcher: { dispatch } as never })
+  const { promise: ended, reject } = deferred<never>()
+  // The given `fetch` may listen to the signal too, and reject with an error of its own. The timer lets that error come
+  // first.
+  const abort = (reason: unknown): void => void setTimeout(() => reject(reason), 0)
+  const stopListening = isAbortSignal(signal) ? onAbort(signal, abort) : undefined
+  if (signal?.aborted === true) abort(signal.reason)
+  const expire = (): void => reject(lateError(nameOf(route.service ?? url.host), 'in the option fetch'))
+  const timer = leftMs === undefined ? undefined : setDeadline(clock, expire, leftMs + LATER_MS)
+  try {
+    return await Promise.race([answer, ended])
+  } catch (error) {
+    throw explained(error, url, last)
+  } finally {
+    stopListening?.()
+    timer?.cancel()
+  }
+}
+
+/** `fetch` hides every error behind a `TypeError`. In Jest, it keeps only the text of that cause. */
+function explained(error: unknown, { hostname }: URL, last: Exchange | undefined): unknown {
+  if (!isError(error) || error.name !== 'TypeError' || !isError(error.cause)) return error
+  const known = [error.cause, last?.error].find((each) => each instanceof RollcallError)
+  if (known !== undefined || Reflect.get(error.cause, 'hostname') !== hostname) return known ?? error
+  const problem = `The option fetch ignores the option dispatcher, and has asked DNS for ${hostname}`
+  const message = `${problem}. Let it pass the call on with all options, or wrap the client instead`
+  return new RollcallError('ROLLCALL_FETCH_UNSUPPORTED', message, { cause: error })
+}
+
+/** The `fetch` of undici, with the classes of the platform. It takes no other `FormData`, and a server takes no other `Response`. */
+export const fetchOfUndici: typeof globalThis.fetch = async (url, init = {}) => {
+  const form = hasTag(init.body, 'FormData') ? await outgoingOf(init) : undefined
+  const headers = new Headers(form?.headers ?? init.headers)
+  if (!headers.has('user-agent')) headers.set('user-agent', 'node')
+  const answer = await undici().fetch(
+    url as string,
+    { ...init, headers: [...headers], body: form?.body ?? init.body } as never,
+  )
+  // undici cancels a body that is not locked when its own response is garbage-collected.
+  return responseOf(answer.body?.pipeThrough(new TransformStream()) ?? null, answer.headers, answer)
+}

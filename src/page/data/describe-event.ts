@@ -1,0 +1,94 @@
+import type { JournalRecord } from '../../registry/operations/journal/types.ts'
+import type { Instance } from '../../registry/api/types.ts'
+import type { NodeInfo } from '../../tracker/types.ts'
+import { hostAndPort, nodeLabel, type Tone } from './format.ts'
+import { parseJson } from './parse-json.ts'
+import { toneOfEvent } from './tones.ts'
+
+/** One line of the event list. */
+export interface EventLine {
+  readonly name: string
+  readonly tone: Tone
+  /** The service or node that the event is about. */
+  readonly subject: string
+  readonly detail: string
+}
+
+/** The fields of all payloads together. Each event has some of them. */
+interface Payload {
+  readonly instance?: Instance
+  readonly previous?: Instance
+  /** Only an id in `service_rejected`. */
+  readonly node?: NodeInfo | string
+  readonly older?: NodeInfo
+  /** Id of the peer whose message was rejected. */
+  readonly from?: string
+  /** Address, path or node id with a problem. */
+  readonly where?: string
+  readonly message?: string
+  readonly error?: { readonly message: string }
+  readonly name?: string
+  readonly reason?: string
+  readonly silent?: number
+  readonly known?: number
+}
+
+/**
+ * Describes an event of the stream in words.
+ *
+ * @param data - the payload as JSON. Throws when it is not valid JSON.
+ */
+export function describeEvent(name: string, data: string): EventLine {
+  const payload = parseJson(data) as Payload
+  return {
+    name,
+    tone: toneOfEvent(name, payload.reason),
+    subject: subjectOf(payload),
+    detail: detailOf(name, payload),
+  }
+}
+
+/** Describes a record of the journal. Its text names its subject. */
+export const describeRecord = ({ kind, reason, text }: JournalRecord): EventLine => ({
+  name: kind,
+  tone: toneOfEvent(kind, reason),
+  subject: '',
+  detail: text,
+})
+
+function subjectOf({ instance, node, older, name, from, where }: Payload): string {
+  if (instance !== undefined) return `${instance.name} ${instance.version}`
+  const subject = name ?? node ?? older ?? from ?? hostAndPort(where ?? '')
+  return typeof subject === 'string' ? subject : nodeLabel(subject.id, subject.name)
+}
+
+function detailOf(name: string, payload: Payload): string {
+  const { instance, previous, reason, silent, known, message, error } = payload
+  if (name === 'reset') return 'earlier events may be missing'
+  if (name === 'service_stale') return 'lookups return stale instances'
+  if (name === 'name_conflict') return 'two nodes have this name'
+  if (message !== undefined || error !== undefined) return message ?? error?.message ?? ''
+  if (silent !== undefined && known !== undefined) return `${silent} of ${known} nodes are silent`
+  const place = instance === undefined ? '' : `on ${nodeLabel(instance.node, instance.nodeName)}`
+  if (instance !== undefined && previous !== undefined) return `${place}: ${changes(instance, previous)}`
+  const more = reason ?? (name === 'service_up' ? instance?.state : undefined)
+  return [place, more].filter(Boolean).join(', ')
+}
+
+/** `state ready → draining, metadata`: shows text and numbers before and after, and other fields by name only. */
+function changes(now: Instance, before: Instance): string {
+  const fields = (Object.keys({ ...before, ...now }) as (keyof Instance)[]).filter(
+    (field) => JSON.stringify(now[field]) !== JSON.stringify(before[field]),
+  )
+  const descriptions = fields.map((field) => {
+    const [from, to] = [printShort(before[field]), printShort(now[field])]
+    return from === undefined || to === undefined ? field : `${field} ${from} → ${to}`
+  })
+  return descriptions.join(', ')
+}
+
+/** Undefined for objects and arrays. */
+function printShort(value: unknown): string | undefined {
+  if (value === undefined) return 'none'
+  return typeof value === 'string' || typeof value === 'number' ? String(value) : undefined
+}

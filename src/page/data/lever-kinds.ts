@@ -1,0 +1,184 @@
+import type { LeverKind } from '../../registry/api/levers.ts'
+import type { NodeInfo } from '../../tracker/types.ts'
+import { isUsable, stateOf, usableCount, type InstanceRow, type Service } from './catalog.ts'
+import { counted, duration, number } from './format.ts'
+import type { Params } from './route.ts'
+
+/** A field of the form. A field with `unit` is a number, which is multiplied by it. */
+interface LeverField {
+  readonly name: string
+  readonly label: string
+  readonly isRequired?: boolean
+  readonly unit?: number
+}
+
+const SERVICE = { name: 'service', label: 'Service' }
+const VERSION = { name: 'version', label: 'Version' }
+const ZONE = { name: 'zone', label: 'Zone' }
+const required = (field: LeverField): LeverField => ({ ...field, isRequired: true })
+
+interface LeverForm {
+  readonly title: string
+  readonly help: string
+  readonly fields: readonly LeverField[]
+}
+
+/** The levers by kind, with the fields of each. The server checks the values. */
+export const LEVER_KINDS: ReadonlyMap<string, LeverForm> = new Map<LeverKind, LeverForm>([
+  [
+    'out-of-service',
+    {
+      title: 'Take out of service',
+      help: 'Lookups treat the matching instances as unready, whatever their nodes say. Fill in at least one field. A version needs a service.',
+      fields: [SERVICE, VERSION, { name: 'node', label: 'Node' }, { name: 'instance', label: 'Instance id' }],
+    },
+  ],
+  [
+    'shift',
+    {
+      title: 'Shift lookups',
+      help: 'One version or one zone gets this share of the lookups. Use it for a canary, or to drain a zone.',
+      fields: [SERVICE, VERSION, ZONE, required({ name: 'percent', label: 'Percent', unit: 1 })],
+    },
+  ],
+  [
+    'ignore-probe',
+    {
+      title: 'Ignore a probe',
+      help: 'The probes of the service still run, but do not count. A probe is startup, liveness, readiness or capabilities.<name>. Default: all.',
+      fields: [required(SERVICE), { name: 'probe', label: 'Probe' }],
+    },
+  ],
+  [
+    'limit-removal',
+    {
+      title: 'Limit removals',
+      help: 'Within the window, at most this share of the instances leaves the rotation because of readiness.',
+      fields: [
+        required(SERVICE),
+        required({ name: 'maxShare', label: 'Largest share, in percent', unit: 0.01 }),
+        required({ name: 'windowMs', label: 'Window, in seconds', unit: 1_000 }),
+      ],
+    },
+  ],
+  [
+    'add-instance',
+    {
+      title: 'Add an instance',
+      help: 'Lookups return this address as a ready instance. Nobody probes it.',
+      fields: [required(SERVICE), required(VERSION), required({ name: 'address', label: 'Address' }), ZONE],
+    },
+  ],
+  [
+    'freeze',
+    {
+      title: 'Freeze',
+      help: 'Lookups keep the instances of this moment, and see no further change.',
+      fields: [],
+    },
+  ],
+])
+
+/** A spec for `POST /v1/levers`, or a lever in force. */
+export interface LeverData {
+  readonly kind: string
+  readonly scope?: string | undefined
+}
+
+const valuesOf = (lever: LeverData): ReadonlyMap<string, unknown> => new Map(Object.entries(lever))
+
+/** The spec for the values of the form. Empty fields, and those of other kinds, are left out. */
+export function specOf(kind: string, values: Params): LeverData {
+  const fields = (LEVER_KINDS.get(kind)?.fields ?? []).flatMap(({ name, unit }) => {
+    const text = values[name]?.trim()
+    return text
+      ? [[name, unit === undefined ? text : Number((Number(text) * unit).toPrecision(12))] as const]
+      : []
+  })
+  return { kind, ...Object.fromEntries(fields) }
+}
+
+/** The value of a text field. Undefined: the lever has none. */
+export function textOf(lever: LeverData, field: string): string | undefined {
+  const value = valuesOf(lever).get(field)
+  return typeof value === 'string' ? value : undefined
+}
+
+/** What the page knows of the cluster. */
+interface Known {
+  readonly services: readonly Service[]
+  readonly nodes: readonly NodeInfo[]
+}
+
+/** Whether an instance matches all fields of an `out-of-service`. */
+function matcherOf(lever: LeverData): (row: InstanceRow) => boolean {
+  const [service, version, node, id] = ['service', 'version', 'node', 'instance'].map((field) =>
+    textOf(lever, field),
+  )
+  return ({ instance, nodeName }) =>
+    (id ?? instance.id) === instance.id &&
+    (service ?? instance.name) === instance.name &&
+    (version ?? instance.version) === instance.version &&
+    (node === undefined || node === instance.node || node === nodeName)
+}
+
+/** `Mail 1.2.0 on post-1 at 10.0.0.7:25`. Undefined if the lever names no instance, or none that is known. */
+function describeInstance(lever: LeverData, services: readonly Service[]): string | undefined {
+  if (textOf(lever, 'instance') === undefined) return undefined
+  const row = services.flatMap(({ rows }) => rows).find(matcherOf(lever))
+  if (row === undefined) return undefined
+  const { name, version, address } = row.instance
+  return `${name} ${version} on ${row.nodeName}${address === undefined ? '' : ` at ${address}`}`
+}
+
+/** `Take out of service: service Mail, node post-1`. */
+export function describeLever(lever: LeverData, { services, nodes }: Known): string {
+  const kind = LEVER_KINDS.get(lever.kind)
+  const values = valuesOf(lever)
+  const parts = (kind?.fields ?? []).flatMap(({ name }) => {
+    const value = values.get(name)
+    if (typeof value === 'string') {
+      if (name === 'node') return [`node ${nodes.find(({ id }) => id === value)?.name || value}`]
+      return [name === 'instance' ? `instance ${value} (not found)` : `${name} ${value}`]
+    }
+    if (typeof value !== 'number') return []
+    return [
+      name === 'windowMs'
+        ? `within ${duration(value)}`
+        : name === 'maxShare'
+          ? `at most ${number(value * 100)} %`
+          : `to ${value} %`,
+    ]
+  })
+  const target = describeInstance(lever, services) ?? parts.join(', ')
+  return [kind?.title ?? lever.kind, target].filter(Boolean).join(': ')
+}
+
+/** What `out-of-service` would do to the usable instances. Undefined for the other kinds. */
+export function impactOf(
+  spec: LeverData,
+  services: readonly Service[],
+): { readonly text: string; readonly isGrave: boolean } | undefined {
+  if (spec.kind !== 'out-of-service') return undefined
+  const matches = matcherOf(spec)
+  let taken = 0
+  let hasSuspected = false
+  const emptied: string[] = []
+  for (const { name, rows } of services) {
+    const matching = rows.filter(matches)
+    taken += usableCount(matching)
+    // Lookups return a suspected instance if there is no other one. So to take it out can empty a service too.
+    if (!matching.some(({ instance }) => instance.state === 'ready')) continue
+    const left = rows.filter((row) => !matches(row))
+    if (left.some(isUsable)) continue
+    emptied.push(name)
+    hasSuspected ||= left.some((row) => stateOf(row) === 'suspected')
+  }
+  const names = emptied.length > 3 ? counted(emptied.length, 'service') : emptied.join(', ')
+  const sentences = [
+    taken === 0 ? 'No ready instance matches now.' : `It takes out ${counted(taken, 'ready instance')}.`,
+    names !== '' && `${names} will have no ready instance.`,
+    hasSuspected && 'Calls will go to suspected instances, which may hang.',
+  ]
+  return { text: sentences.filter(Boolean).join(' '), isGrave: names !== '' }
+}

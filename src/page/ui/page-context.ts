@@ -1,0 +1,41 @@
+import { createContext } from 'preact'
+import { useContext } from 'preact/hooks'
+import type { Lever } from '../../registry/api/levers.ts'
+import type { NodeInfo } from '../../tracker/types.ts'
+import type { NodeStatus } from '../../http/streams/status.ts'
+import type { Api } from '../data/api.ts'
+import type { Service } from '../data/catalog.ts'
+import type { Params, Route } from '../data/route.ts'
+import type { PageState, Store } from '../data/store.ts'
+import type { Doctor } from './use-doctor.ts'
+import type { Reading } from './use-read.ts'
+
+/** What every view can use. Views are shown only after the first data has arrived. */
+export interface Page {
+  readonly api: Api
+  readonly store: Store
+  readonly status: NodeStatus
+  readonly services: readonly Service[]
+  readonly nodes: readonly NodeInfo[]
+  readonly events: PageState['events']
+  readonly levers: Reading<readonly Lever[]>
+  /** Reads the levers again, sooner than the status of the node would tell of a change. */
+  readonly refreshLevers: () => void
+  readonly doctor: Doctor
+  /** Kept only in memory. '': the user has not entered it. */
+  readonly adminToken: string
+  readonly setAdminToken: (token: string) => void
+  readonly route: Route
+  /** Changes parameters of the address, without a new entry in the history of the browser. */
+  readonly setParams: (changes: Params) => void
+}
+
+/** Gives the `Page` to the views. */
+export const PageContext = createContext<Page | undefined>(undefined)
+
+/** The `Page` of the component. Throws outside a view. */
+export function usePage(): Page {
+  const page = useContext(PageContext)
+  if (page === undefined) throw new Error('usePage needs a PageContext')
+  return page
+}

@@ -1,0 +1,242 @@
+import type { VNode } from 'preact'
+import { useLayoutEffect, useMemo, useRef } from 'preact/hooks'
+import type { CallOptions } from '../../registry/api/types.ts'
+import {
+  compareVersions,
+  GRAVITY,
+  isAddedByLever,
+  stateOf,
+  toneOfState,
+  type InstanceRow,
+} from '../data/catalog.ts'
+import { isFiltering, rowMatcher } from '../data/filter.ts'
+import { compareText, counted, dayAndTime, number } from '../data/format.ts'
+import { hrefOf } from '../data/route.ts'
+import { FilterBar } from '../ui/filter-bar.tsx'
+import { usePage } from '../ui/page-context.ts'
+import { Copy, Copyable, Empty, Facts, Link, NodeLink, Panel, ServiceLink, Tag } from '../ui/parts.tsx'
+import { Table, type Column } from '../ui/table.tsx'
+
+const gravityOf = (row: InstanceRow): number =>
+  Math.min(GRAVITY[toneOfState(stateOf(row))], row.doubt ? GRAVITY.warn : GRAVITY.good)
+const byText = (textOf: (row: InstanceRow) => string | undefined) => (a: InstanceRow, b: InstanceRow) =>
+  compareText(textOf(a) ?? '', textOf(b) ?? '')
+
+/** The first column of the instances of one service. */
+export const BY_NODE: Column<InstanceRow> = {
+  title: 'Node',
+  width: '2fr',
+  narrow: '1.2fr',
+  compare: byText(({ nodeName }) => nodeName),
+  cell: (row) => <DetailLink row={row} text={row.nodeName} />,
+}
+
+/** The first column of the instances of one node. */
+export const BY_SERVICE: Column<InstanceRow> = {
+  title: 'Service',
+  width: '2fr',
+  narrow: '1.2fr',
+  compare: byText(({ instance }) => instance.name),
+  cell: (row) => <DetailLink row={row} text={row.instance.name} />,
+}
+
+const COLUMNS: readonly Column<InstanceRow>[] = [
+  {
+    title: 'Version',
+    width: '1.2fr',
+    narrow: '1fr',
+    cell: ({ instance }) => instance.version,
+    compare: (a, b) => compareVersions(a.instance.version, b.instance.version),
+  },
+  {
+    title: 'State',
+    width: '3fr',
+    narrow: '8.8rem',
+    cell: (row) => <State row={row} />,
+    compare: (a, b) => gravityOf(a) - gravityOf(b),
+  },
+  {
+    title: 'Address',
+    width: '3fr',
+    cell: ({ instance: { address } }) => address && <Copyable text={address} what="the address" />,
+  },
+  {
+    title: 'Zone',
+    width: '1.2fr',
+    cell: ({ instance }) => instance.zone,
+    compare: byText(({ instance }) => instance.zone),
+  },
+]
+
+/** The instances of a service or of a node, with their filter, and the details of the chosen one. */
+export function Instances({
+  rows,
+  first,
+  last,
+  empty,
+}: {
+  readonly rows: readonly InstanceRow[]
+  readonly first: Column<InstanceRow>
+  readonly last?: Column<InstanceRow> | undefined
+  readonly empty: string
+}): VNode {
+  const { params } = usePage().route
+  const columns = useMemo(() => [first, ...COLUMNS, ...(last ? [last] : [])], [first, last])
+  const ordered = useMemo(() => rows.toSorted(first.compare), [rows, first])
+  const shown = useMemo(() => ordered.filter(rowMatcher(params)), [ordered, params])
+  const chosen = params['instance']
+  const worst = useMemo(() => ordered.find((row) => gravityOf(row) === GRAVITY.bad) ?? ordered[0], [ordered])
+  const detailed = chosen === undefined ? worst : rows.find(({ instance }) => instance.id === chosen)
+  return (
+    <>
+      <Panel title="Instances">
+        {rows.length > 0 && (
+          <FilterBar
+            rows={rows}
+            hint="version, node, address"
+            result={`${isFiltering(params) ? `${number(shown.length)} of ` : ''}${counted(rows.length, 'instance')}`}
+          />
+        )}
+        <Table
+          label="Instances"
+          columns={columns}
+          rows={shown}
+          keyOf={({ instance }) => instance.id}
+          sortedBy="State"
+          selected={detailed?.instance.id}
+          empty={rows.length > 0 ? 'No instance matches the filter. Change it, or clear it.' : empty}
+        />
+      </Panel>
+      {(detailed ?? chosen) !== undefined && <Details row={detailed} chosen={chosen} />}
+    </>
+  )
+}
+
+function DetailLink({ row, text }: { readonly row: InstanceRow; readonly text: string }): VNode {
+  const { view, subject, params } = usePage().route
+  return <Link href={hrefOf(view, subject, { ...params, instance: row.instance.id })}>{text}</Link>
+}
+
+function State({ row }: { readonly row: InstanceRow }): VNode {
+  const {
+    instance: { reason, levers },
+    doubt,
+    isStale,
+  } = row
+  const state = stateOf(row)
+  return (
+    <span title={reason}>
+      <Tag tone={toneOfState(state)}>{state}</Tag>
+      {isStale && (
+        <>
+          {' '}
+          <Tag tone="bad">stale</Tag>
+        </>
+      )}
+      {doubt && doubt !== state && (
+        <>
+          {' '}
+          <Tag tone="warn">{doubt}</Tag>
+        </>
+      )}
+      {levers && (
+        <>
+          {' '}
+          <Tag tone="neutral">lever</Tag>
+        </>
+      )}
+      {reason && reason !== state && (
+        <>
+          {' '}
+          <bdi class="soft since">{reason}</bdi>
+        </>
+      )}
+    </span>
+  )
+}
+
+const describeCalls = ({ timeoutMs, retry }: CallOptions): string =>
+  `timeout ${number(timeoutMs)} ms, ${retry.limit === 0 ? 'no retry' : `retry ${retry.limit} × after ${number(retry.afterMs)} ms`}`
+
+/** Everything about one instance. It scrolls into view when the user chooses another. */
+function Details({
+  row,
+  chosen,
+}: {
+  readonly row: InstanceRow | undefined
+  readonly chosen: string | undefined
+}): VNode {
+  const element = useRef<HTMLDivElement>(null)
+  useLayoutEffect(() => {
+    if (chosen !== undefined) element.current?.scrollIntoView({ block: 'nearest' })
+  }, [chosen])
+  if (row === undefined)
+    return (
+      <div ref={element}>
+        <Panel title="Instance">
+          <Empty>The chosen instance is gone.</Empty>
+        </Panel>
+      </div>
+    )
+  const { instance } = row
+  const functions = Object.entries(instance.functions)
+  const capabilities = Object.entries(instance.capabilities).map(([name, state]) => `${name}: ${state}`)
+  const metadata = JSON.stringify(instance.metadata, undefined, 2)
+  const lever = hrefOf('levers', '', {
+    kind: 'out-of-service',
+    service: instance.name,
+    instance: instance.id,
+  })
+  return (
+    <div ref={element}>
+      <Panel
+        title="Instance"
+        aside={
+          <a class="button" href={lever}>
+            Take out of service…
+          </a>
+        }
+      >
+        <div class="columns">
+          <Facts
+            facts={[
+              [
+                'Service',
+                <>
+                  <ServiceLink name={instance.name} /> {instance.version}
+                </>,
+              ],
+              [
+                'Node',
+                isAddedByLever(instance) ? (
+                  'none: a lever has added it'
+                ) : (
+                  <NodeLink id={instance.node} name={row.nodeName} />
+                ),
+              ],
+              ['Levers', instance.levers?.map(({ kind, reason }) => `${kind} (${reason})`).join(', ')],
+              ['State', <State row={row} />],
+              ['Address', instance.address && <Copyable text={instance.address} what="the address" />],
+              ['Zone', instance.zone],
+              ['Weight', instance.weight],
+              ['Capabilities', capabilities.join(', ') || undefined],
+              ['Registered', dayAndTime(instance.registeredAt) || undefined],
+              ['Id', <Copyable text={instance.id} what="the id of the instance" />],
+            ]}
+          />
+          <div>
+            <h3>Functions and call options</h3>
+            <Facts
+              facts={[
+                ...functions.map(([name, options]) => [name, describeCalls(options)] as const),
+                [functions.length > 0 ? 'Any other' : 'Any function', describeCalls(instance)],
+              ]}
+            />
+            <h3>Metadata {metadata !== '{}' && <Copy text={metadata} what="the metadata" />}</h3>
+            {metadata === '{}' ? <p class="soft">None.</p> : <pre>{metadata}</pre>}
+          </div>
+        </div>
+      </Panel>
+    </div>
+  )
+}

@@ -1,0 +1,180 @@
+import type { VNode } from 'preact'
+import { useMemo, useState } from 'preact/hooks'
+import type { Explanation } from '../../registry/api/lookups.ts'
+import type { InstanceRow } from '../data/catalog.ts'
+import { counted, number } from '../data/format.ts'
+import { hrefOf } from '../data/route.ts'
+import { usePage } from '../ui/page-context.ts'
+import { Copy, Panel, Tag, ViewTitle } from '../ui/parts.tsx'
+import type { Column } from '../ui/table.tsx'
+import { useRead, type Reading } from '../ui/use-read.ts'
+import { BY_NODE, Instances } from './instances.tsx'
+import { LeverNotes } from './levers.tsx'
+import { Health, StatesBar, VersionsBar } from './services.tsx'
+import { Timeline } from './timeline.tsx'
+
+/** An explanation contains every instance. For a larger service it is read only when the user asks. */
+const MAX_FOLLOWED_INSTANCES = 100
+/** One example is shown for each reason and version. The table has the reason of each instance. */
+const MAX_EXAMPLES = 8
+const NO_ROWS: readonly InstanceRow[] = []
+
+/** One service: its instances, what a lookup returns, and its last hour. */
+export function ServiceView({ name }: { readonly name: string }): VNode {
+  const { api, services, status, route } = usePage()
+  const service = services.find((each) => each.name === name)
+  const rows = service?.rows ?? NO_ROWS
+  const revision = useRevision(rows)
+  const requirement = route.params['requirement']?.trim() ?? ''
+  const [asked, setAsked] = useState(0)
+  const isFollowed = rows.length <= MAX_FOLLOWED_INSTANCES
+  const explained = useRead(() => api.explain(name, requirement === '' ? {} : { version: requirement }), {
+    key: isFollowed || asked > 0 || requirement !== '' ? requirement : undefined,
+    revision: isFollowed ? `${asked} ${revision} ${status.levers.join()}` : asked,
+  })
+  // Preact does not render an element again that is the same object.
+  const [statesBar, versionsBar] = useMemo(
+    () => [<StatesBar rows={rows} />, <VersionsBar rows={rows} />],
+    [rows],
+  )
+  const verdicts = useMemo(() => explained.value && verdictColumn(explained.value), [explained.value])
+  return (
+    <>
+      <ViewTitle title={name}>
+        <Copy text={name} what="the name" />
+        {service && (
+          <p>
+            <Health service={service} />
+          </p>
+        )}
+        <a class="button" href={hrefOf('levers', '', { kind: 'shift', service: name })}>
+          Pull a lever…
+        </a>
+      </ViewTitle>
+      <LeverNotes service={name} rows={rows} />
+      <Instances
+        rows={rows}
+        first={BY_NODE}
+        last={verdicts}
+        empty="No node that is up has an instance of this service. The last hour shows what happened."
+      />
+      {rows.length > 0 && (
+        <div class="columns summary">
+          <Panel title="States">{statesBar}</Panel>
+          <Panel title="Versions">{versionsBar}</Panel>
+        </div>
+      )}
+      <div class="columns">
+        <Panel title="What a lookup returns">
+          <RequirementForm onAsk={() => setAsked(asked + 1)} />
+          <Verdicts explained={explained} isFollowed={isFollowed} />
+        </Panel>
+        <Timeline service={name} revision={revision} />
+      </div>
+    </>
+  )
+}
+
+/** A number that rises when these rows change, and not when other services do. */
+function useRevision(rows: readonly InstanceRow[]): number {
+  const [last] = useState({ rows, revision: 0 })
+  return useMemo(() => {
+    const isSame = (row: InstanceRow, at: number): boolean =>
+      row.instance === last.rows[at]?.instance && row.doubt === last.rows[at].doubt
+    if (rows.length !== last.rows.length || !rows.every(isSame)) last.revision++
+    last.rows = rows
+    return last.revision
+  }, [rows])
+}
+
+function RequirementForm({ onAsk }: { readonly onAsk: () => void }): VNode {
+  const { route, setParams } = usePage()
+  const current = route.params['requirement'] ?? ''
+  const [draft, setDraft] = useState<string>()
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    setParams({ requirement: draft ?? current })
+    setDraft(undefined)
+    onAsk()
+  }
+  return (
+    <form class="fields" onSubmit={submit}>
+      <label class="words">
+        Requirement
+        <input
+          type="text"
+          autocomplete="off"
+          spellcheck={false}
+          placeholder="any version, or ~> 2.1"
+          value={draft ?? current}
+          onInput={({ currentTarget }) => setDraft(currentTarget.value)}
+        />
+      </label>
+      <button type="submit">Explain</button>
+    </form>
+  )
+}
+
+const Verdict = ({
+  explanation: { returned, reason, text },
+}: {
+  readonly explanation: Explanation
+}): VNode => (
+  <span title={text}>
+    <Tag tone={returned ? 'good' : 'neutral'}>{reason}</Tag>
+  </span>
+)
+
+function verdictColumn(explanations: readonly Explanation[]): Column<InstanceRow> {
+  const byId = new Map(explanations.map((each) => [each.instance?.id, each]))
+  const cell = ({ instance }: InstanceRow): VNode | undefined => {
+    const explanation = byId.get(instance.id)
+    return explanation && <Verdict explanation={explanation} />
+  }
+  return { title: 'Lookup', width: '1.4fr', cell }
+}
+
+function Verdicts({
+  explained: { value, error },
+  isFollowed,
+}: {
+  readonly explained: Reading<readonly Explanation[]>
+  readonly isFollowed: boolean
+}): VNode {
+  const groups = useMemo(() => {
+    const byKind = new Map<string, { readonly example: Explanation; count: number }>()
+    for (const example of value ?? []) {
+      const kind = `${example.reason} ${example.instance?.version ?? ''}`
+      const group = byKind.get(kind) ?? { example, count: 0 }
+      byKind.set(kind, group)
+      group.count++
+    }
+    return [...byKind.values()].sort((a, b) => Number(b.example.returned) - Number(a.example.returned))
+  }, [value])
+  const returned = groups.reduce((sum, { example, count }) => sum + (example.returned ? count : 0), 0)
+  const summary =
+    value === undefined
+      ? ''
+      : value.length === 0
+        ? 'No instance of this service is known.'
+        : `A lookup on this node can return ${number(returned)} of ${counted(value.length, 'instance')}.`
+  return (
+    <>
+      <p id="explain-summary" role="status" class={error && 'error'}>
+        {error ?? summary}
+      </p>
+      {!isFollowed && <p class="soft">This service is large. Press Explain for the current answer.</p>}
+      <ul class="lines" id="explanations">
+        {groups.slice(0, MAX_EXAMPLES).map(({ example, count }) => (
+          <li>
+            <Verdict explanation={example} />
+            <span>
+              <bdi>{example.text}</bdi>
+              {count > 1 && <span class="soft"> (and {number(count - 1)} more)</span>}
+            </span>
+          </li>
+        ))}
+      </ul>
+    </>
+  )
+}

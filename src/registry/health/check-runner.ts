@@ -1,0 +1,96 @@
+import { callAsOwner } from '../../base/owned-callbacks.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
+import { setDeadline } from '../../base/time/deadline.ts'
+import type { Check, ProbeRun } from './types.ts'
+
+/** Result of one run. */
+export type CheckResult = Pick<ProbeRun, 'result' | 'error'>
+
+interface Run {
+  readonly controller: AbortController
+  readonly timer: Timer
+  readonly onDone: (result: CheckResult) => void
+}
+
+/**
+ * Runs a check with a deadline, and never calls it twice at the same time.
+ *
+ * A call may outlive its run. The next run then waits for that call before it calls the check again. If the call does not
+ * settle in time, the next run times out as well. So a check that never settles keeps failing, and calls do not pile up.
+ *
+ * A stall of this process does not count, unless the call of the check itself blocks.
+ */
+export class CheckRunner {
+  readonly #check: Check
+  readonly #timeoutMs: number
+  readonly #clock: Clock
+  #run: Run | undefined
+  /** True while a call of the check is not settled. The call may belong to an earlier run. */
+  #isCalling = false
+
+  constructor(check: Check, timeoutMs: number, clock: Clock) {
+    this.#check = check
+    this.#timeoutMs = timeoutMs
+    this.#clock = clock
+  }
+
+  /**
+   * Starts a run. The previous one must have ended.
+   *
+   * @param onDone - called once, when the check settles or at the deadline. Never called after `cancel`
+   */
+  start(onDone: (result: CheckResult) => void): void {
+    const run: Run = {
+      controller: new AbortController(),
+      timer: setDeadline(this.#clock, () => this.#expire(run), this.#timeoutMs),
+      onDone,
+    }
+    this.#run = run
+    if (!this.#isCalling) void this.#call(run)
+  }
+
+  /** Aborts the current run without a result. */
+  cancel(): void {
+    const run = this.#run
+    this.#run = undefined
+    run?.timer.cancel()
+    run?.controller.abort()
+  }
+
+  async #call(run: Run): Promise<void> {
+    this.#isCalling = true
+    const calledAt = this.#clock.now()
+    const settling = this.#settle(run.controller.signal)
+    const blockedMs = this.#clock.now() - calledAt
+    const result = await settling
+    this.#isCalling = false
+    if (this.#run !== run) {
+      // The call outlived its run. The current run, if there is one, has waited for it.
+      if (this.#run !== undefined) void this.#call(this.#run)
+      return
+    }
+    if (blockedMs < this.#timeoutMs) this.#end(run, result)
+    else this.#expire(run)
+  }
+
+  async #settle(signal: AbortSignal): Promise<CheckResult> {
+    try {
+      const value = await callAsOwner(this.#check, signal)
+      return { result: value === false ? 'probe-failed' : 'passed', error: undefined }
+    } catch (error) {
+      return { result: 'probe-failed', error }
+    }
+  }
+
+  #expire(run: Run): void {
+    const error = new DOMException(`the check did not settle within ${this.#timeoutMs} ms`, 'TimeoutError')
+    this.#end(run, { result: 'probe-timeout', error })
+    run.controller.abort(error)
+  }
+
+  #end(run: Run, result: CheckResult): void {
+    this.#run = undefined
+    run.timer.cancel()
+    run.onDone(result)
+  }
+}

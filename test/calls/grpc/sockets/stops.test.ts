@@ -1,0 +1,83 @@
+import { Client, credentials, Metadata, Server, status, type sendUnaryData } from '@grpc/grpc-js'
+import { expect, onTestFinished, test } from 'vitest'
+import { deferred } from '../../../../src/base/deferred.ts'
+import { CHANNEL_OPTIONS, registerResolver } from '../../../../src/calls/grpc/index.ts'
+import { createRegistry } from '../../../../src/index.ts'
+import { serve } from '../../../../src/service/index.ts'
+import { CLUSTER } from '../../../support/cluster-name.ts'
+import { keptLog } from '../../../support/kept-log.ts'
+import { ECHO, listen } from '../echo.ts'
+
+const SERVICE = { name: 'Echo', version: '2.0.0' }
+/** Longer than any test may take, so a shutdown that waits for all of it fails. */
+const LONG_MS = 3_600_000
+
+async function start(join: readonly string[] = []) {
+  const { logger, warnings } = keptLog()
+  const registry = await createRegistry({ cluster: CLUSTER, flush: 'eager', logger, join })
+  onTestFinished(() => registry.close())
+  return { registry, warnings }
+}
+
+/** A caller, whose calls wait for an instance. They resolve with the answer or the status. */
+async function startCaller() {
+  const { registry } = await start()
+  registerResolver(registry)
+  const client = new Client('rollcall:///Echo', credentials.createInsecure(), CHANNEL_OPTIONS)
+  onTestFinished(() => client.close())
+  const { path, requestSerialize, responseDeserialize } = ECHO.who
+  const metadata = new Metadata({ waitForReady: true })
+  const call = () =>
+    new Promise((resolve) =>
+      client.makeUnaryRequest(path, requestSerialize, responseDeserialize, 'who', metadata, (error, name) =>
+        resolve(error?.code ?? name),
+      ),
+    )
+  async function offer(who: Parameters<typeof listen>[0]) {
+    const [started, { server, address }] = [await start(registry.addresses), await listen(who)]
+    await serve(started.registry, { ...SERVICE, address }, server)
+    return started
+  }
+  return { call, offer }
+}
+
+test.each([
+  [LONG_MS, 'paid', []],
+  [100, status.CANCELLED, [expect.stringContaining('cuts 1 gRPC server with open calls')]],
+])('a stop with graceMs %i ends a running call with %s', async (graceMs, result, lines) => {
+  const { call, offer } = await startCaller()
+  const accepted = deferred<sendUnaryData<string>>()
+  const { registry, warnings } = await offer((_, answer) => accepted.resolve(answer))
+  const [calling, answer] = [call(), await accepted.promise]
+  const until = () => graceMs === LONG_MS && setImmediate(answer, null, 'paid')
+  await registry.shutdown({ settleMs: 0, graceMs, until })
+  expect([await calling, warnings]).toEqual([result, lines])
+})
+
+test('calls with waitForReady ride out a restart of the only instance', async () => {
+  const { call, offer } = await startCaller()
+  const { registry } = await offer((_, answer) => answer(null, 'old'))
+  const answers = new Set([await call()])
+  const callers = Array.from({ length: 8 }, async () => {
+    while (!answers.has('new')) answers.add(await call())
+  })
+  await registry.shutdown({ graceMs: LONG_MS })
+  await offer((_, answer) => answer(null, 'new'))
+  await Promise.all(callers)
+  expect([...answers]).toEqual(['old', 'new'])
+})
+
+test('a server of grpc-js needs an address', async () => {
+  const { registry } = await start()
+  expect(() => registry.register(SERVICE, { server: new Server() })).toThrow(/give the service an address/)
+  await expect(serve(registry, SERVICE, new Server())).rejects.toThrow(/give the service an address/)
+  expect(registry.registrations()).toEqual([])
+})
+
+test('a server that is given to serve during a shutdown is shut down too', async () => {
+  const { registry } = await start()
+  const { server, address } = await listen(() => undefined)
+  void registry.shutdown()
+  expect((await serve(registry, { ...SERVICE, address }, server)).ready).toBe(false)
+  expect(() => server.bindAsync(address, undefined as never, () => undefined)).toThrow(/after shutdown/)
+})
