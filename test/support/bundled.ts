@@ -102,17 +102,17 @@ export async function installPackage(root: string, project: string): Promise<voi
   const target = join(project, 'node_modules', 'rollcall')
   const source = join(root, 'package.json')
   const { exports, bin } = JSON.parse(await readFile(source, 'utf8')) as {
-    exports: Readonly<Record<string, string | { readonly default: string; readonly 'module-sync'?: string }>>
+    exports: Readonly<Record<string, string | { readonly default: string; readonly types: string }>>
     bin: { readonly rollcall: string }
   }
-  const files = Object.values(exports).flatMap((each) =>
-    typeof each === 'string' ? [] : (each['module-sync'] ?? each.default),
+  const nameOf = (file: string): string => file.replace(/^\.\/dist\/(?:cjs\/)?|\.(?:js|d\.ts)$/g, '')
+  // The types have the same folders as the source.
+  const files = [...Object.values(exports), { default: bin.rollcall, types: bin.rollcall }].flatMap((each) =>
+    typeof each === 'string'
+      ? []
+      : [[nameOf(each.default), join(root, 'src', `${nameOf(each.types)}.ts`)] as const],
   )
-  const names = [...files, bin.rollcall].map((file) => file.replace(/^\.\/dist\/|\.js$/g, ''))
-  await bundle(
-    Object.fromEntries(names.map((name) => [name, join(root, 'src', `${name}.ts`)])),
-    join(target, 'dist'),
-  )
+  await bundle(Object.fromEntries(files), join(target, 'dist'))
   await copyFile(source, join(target, 'package.json'))
   await writeFile(join(project, 'package.json'), '{"type":"module"}')
 }
