@@ -5,8 +5,8 @@ import { RollcallError, toError } from '../base/errors.ts'
 import type { Participant } from '../base/stop/participant.ts'
 import { KEEP_ALIVE_MS, ServerCloser } from '../base/stop/server-closer.ts'
 import type { Lifecycle } from '../registry/lifecycle/lifecycle.ts'
+import type { RunningHandlers } from '../registry/lifecycle/running-handlers.ts'
 import type { GuardedHandler } from './guarded-handler.ts'
-import { RunningHandlers } from './running-handlers.ts'
 
 export const PROBE_PATHS = ['/healthz', '/readyz'] as const
 
@@ -31,20 +31,22 @@ export function noteService(server: AnyServer, name: string): void {
 
 /** Starts an HTTP server, for whose requests and handlers a stop waits. Without `host`, it listens on all interfaces. Rejects with `ROLLCALL_START_FAILED`. */
 export async function startServer(
-  { drain, askers }: Lifecycle,
+  { drain, handlers }: Lifecycle,
   service: string,
   handler: GuardedHandler,
   probes: Probes | undefined,
   { host, port }: { readonly host: string | undefined; readonly port: number },
 ): Promise<OwnServer> {
-  const handlers = new RunningHandlers(askers)
   const server = createServer((request, response) => {
     const { url = '' } = request
     const path =
       probes && PROBE_PATHS.find((each) => url.startsWith(each) && (url[each.length] ?? '?') === '?')
-    if (probes === undefined || path === undefined)
-      handlers.run(request, response, () => handler(request, response))
-    else response.writeHead(probes[path]() ? 200 : 503).end()
+    if (probes !== undefined && path !== undefined) {
+      response.writeHead(probes[path]() ? 200 : 503).end()
+      return
+    }
+    const running = handler(request, response)
+    if (running !== undefined) handlers.add(response, running)
   })
   server.keepAliveTimeout = KEEP_ALIVE_MS
   // Before it listens, because another service may start in the same turn.
@@ -63,7 +65,10 @@ export async function startServer(
     const message = `The server cannot listen at port ${port} (${toError(cause).message}). ${cure}. 0 takes a free port`
     throw new RollcallError('ROLLCALL_START_FAILED', message, { cause })
   }
-  const participant = withHandlers(new ServerCloser(server), handlers)
+  const participant = withHandlers(
+    new ServerCloser(server, { onResponseClose: (response) => handlers.responseClosed(response) }),
+    handlers,
+  )
   const remove = drain.add(participant)
   return { server, close: () => void participant.finish().then(remove) }
 }
@@ -74,7 +79,7 @@ const withHandlers = (closer: ServerCloser, handlers: RunningHandlers): Particip
     handlers.forgetOld(graceMs)
   },
   finish: () => closer.finish().then(() => handlers.whenEnded()),
-  cut: () => ({ handlers: handlers.withoutResponse, ...closer.cut() }),
+  cut: () => ({ handlers: handlers.cut(), ...closer.cut() }),
   whenAnswered(graceMs) {
     handlers.forgetOld(graceMs)
     return Promise.all([closer.whenAnswered(), handlers.whenEnded()])

@@ -15,7 +15,7 @@ const KINDS = {
   ],
   connections: ['TCP connection', 'TCP connections', 'End TCP connections when registry.stopping aborts'],
   handlers: ['running handler', 'running handlers', MORE_TIME],
-  grpcServers: ['gRPC server with open calls', 'gRPC servers with open calls', MORE_TIME],
+  grpcServers: ['gRPC server, with any open calls', 'gRPC servers, with any open calls', MORE_TIME],
   proxied: ['request through the proxy', 'requests through the proxy', MORE_TIME],
   tunnels: ['WebSocket through the proxy', 'WebSockets through the proxy', 'Let their clients reconnect'],
   untils: ['unfinished function "until"', 'unfinished functions "until"', MORE_TIME],
@@ -28,6 +28,8 @@ export type Lost = Partial<Record<keyof typeof KINDS, number>>
 export interface Participant {
   /** It takes work until the others have finished, because they may need it. */
   readonly isLast?: boolean
+  /** For a last one: how long before the deadline it must stop taking work, so that this work can end. */
+  needsMs?(): number
   /** The drain has begun, but new work still comes. */
   begin?(graceMs: number): void
   /** Takes no new work, and resolves when it has none left. */

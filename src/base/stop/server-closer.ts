@@ -23,6 +23,14 @@ type AnyServer = Server & { closeAllConnections?: () => void; closeIdleConnectio
 interface Connection {
   readonly openedAt: number
   readonly responses: Set<ServerResponse>
+  /** Its `bytesRead` when its last request and response had ended. It is idle for as long as that stays. */
+  idleAtBytes?: number
+}
+
+interface CloserListeners {
+  readonly onClose?: () => void
+  /** Saves a second listener on each response, where Node warns of the eleventh. */
+  readonly onResponseClose?: (response: ServerResponse) => void
 }
 
 /**
@@ -40,12 +48,14 @@ export class ServerCloser implements Participant {
   readonly #connections = new Map<Socket, Connection>()
   readonly #sessions = new Set<ServerHttp2Session>()
   readonly #streams = new Set<ServerHttp2Stream>()
+  readonly #listeners: CloserListeners
   readonly #closed = outsideRequests(() => deferred())
   #phase: 'open' | 'draining' | 'closing' | 'closed' = 'open'
   #sweeper: ReturnType<typeof setInterval> | undefined
 
   /** The server must listen already. */
-  constructor(server: Server) {
+  constructor(server: Server, listeners: CloserListeners = {}) {
+    this.#listeners = listeners
     this.#server = server
     const isHttp1 = 'closeIdleConnections' in server
     this.#isHttp = isHttp1 || 'updateSettings' in server
@@ -56,6 +66,8 @@ export class ServerCloser implements Participant {
       .on('close', this.#onClose)
     // An HTTP/2 server that handles streams itself would change its behaviour if it got a listener for requests.
     if (isHttp1) server.prependListener('request', this.#onRequest)
+    // With a listener for this event, a request with `Expect` does not cause `request`. Without one, Node answers by itself.
+    if (server.listenerCount('checkContinue') > 0) server.prependListener('checkContinue', this.#onRequest)
   }
 
   /** Resolves when the server has closed, for whatever reason. */
@@ -110,14 +122,15 @@ export class ServerCloser implements Participant {
       .off('session', this.#onSession)
       .off('close', this.#onClose)
       .off('request', this.#onRequest)
+      .off('checkContinue', this.#onRequest)
     for (const session of this.#sessions) session.off('stream', this.#onStream)
   }
 
   #stopListening(): void {
     const server = this.#server
     const { closeIdleConnections } = server
-    // From Node 24 on, the method of an HTTP/2 server sends GOAWAY to all its sessions.
-    if (this.#sessions.size > 0) Server.prototype.close.call(server)
+    // From Node 24 on, the method of an HTTP/2 server sends GOAWAY to all its sessions, also to the busy ones.
+    if (this.#streams.size > 0) Server.prototype.close.call(server)
     else if (closeIdleConnections === undefined || !this.#isSending()) server.close()
     else {
       // `close` calls this method, and has no option to leave it out.
@@ -128,10 +141,15 @@ export class ServerCloser implements Participant {
   }
 
   readonly #sweep = (): void => {
-    if (!this.#isSending()) this.#server.closeIdleConnections?.()
+    const isSending = this.#isSending()
+    if (!isSending) this.#server.closeIdleConnections?.()
     const latest = performance.now() - FIRST_BYTE_MS
-    for (const [socket, { openedAt }] of this.#connections)
-      if (openedAt <= latest && socket.bytesRead === 0) socket.destroy()
+    for (const [socket, { openedAt, responses, idleAtBytes }] of this.#connections) {
+      const isUnused = openedAt <= latest && socket.bytesRead === 0
+      // Node's method knows better, for example of a request that has arrived in part. So this only stands in for it.
+      if (isUnused || (isSending && responses.size === 0 && socket.bytesRead === idleAtBytes))
+        socket.destroy()
+    }
   }
 
   #isSending(): boolean {
@@ -146,7 +164,12 @@ export class ServerCloser implements Participant {
     let connection = this.#connections.get(socket)
     if (connection === undefined) {
       this.#connections.set(socket, (connection = { openedAt: performance.now(), responses: new Set() }))
-      socket.on('close', () => this.#connections.delete(socket))
+      const { responses } = connection
+      socket.on('close', () => {
+        this.#connections.delete(socket)
+        // On Node 20, a response that waits behind an earlier one gets no event.
+        for (const response of responses) this.#listeners.onResponseClose?.(response)
+      })
     }
     return connection
   }
@@ -158,7 +181,13 @@ export class ServerCloser implements Participant {
     // HTTP/2 has no header `Connection`. Its sessions are closed instead.
     if ('stream' in response) return
     if (this.#phase !== 'open') askToClose(response)
-    keepWhileOpen(this.#track(socket).responses, response)
+    const connection = this.#track(socket)
+    connection.responses.add(response)
+    response.on('close', () => {
+      connection.responses.delete(response)
+      if (response.req.complete) connection.idleAtBytes = socket.bytesRead
+      this.#listeners.onResponseClose?.(response)
+    })
   }
 
   readonly #onSession = (session: ServerHttp2Session): void => {
@@ -184,6 +213,7 @@ export class ServerCloser implements Participant {
   readonly #onClose = (): void => {
     this.#phase = 'closed'
     this.detach()
+    this.#listeners.onClose?.()
     this.#closed.resolve()
   }
 }

@@ -3,6 +3,7 @@ import { inspect } from 'node:util'
 import { isMainThread } from 'node:worker_threads'
 import { setDeadline } from '../time/deadline.ts'
 import { backgroundClock } from '../time/system.ts'
+import { nextTurn } from '../timers.ts'
 import { keyOfAllVersions, sharedByCopies } from '../copies.ts'
 
 /** Whether this thread gets signals. Node passes them only to the main thread. */
@@ -59,13 +60,13 @@ export function onFirstSignal(
       setDeadline(backgroundClock, () => (isSameStop = false), SAME_STOP_MS)
       callback(signal)
     } else if (!isSameStop && signal !== 'SIGTERM' && !isUnderPm2() && !isHandled(signal))
-      endProcess(signal, 0)
+      endProcess(signal, false)
   }
   const finish = (): void => {
     if (!waiters().has(waiter)) return
     stop()
     if (first === undefined || wasHandledOnce || isHandled(first)) return
-    if (![...waiters()].some((other) => other.isStopping())) endProcess(first, OWN_EXIT_MS)
+    if (![...waiters()].some((other) => other.isStopping())) endProcess(first, true)
   }
   const waiter: Waiter = { signals, isStopping: () => first !== undefined, stop }
   waiters().add(waiter)
@@ -106,33 +107,39 @@ function signalExitListeners(signal: NodeJS.Signals): number {
 }
 
 /** Runs the listeners of `exit`, and ends this process as the signal would have. Otherwise with the code that a shell would report. */
-function endProcess(signal: NodeJS.Signals, waitMs: number): void {
+function endProcess(signal: NodeJS.Signals, isClean: boolean): void {
   for (const waiter of waiters()) waiter.stop()
-  const exit = (): never => process.exit(128 + constants.signals[signal])
+  const code = 128 + constants.signals[signal]
   // Linux drops a signal for the first process of a container, unless it has a handler.
   if (process.pid === 1) {
-    if (waitMs === 0) exit()
-    else backgroundClock.setTimer(exit, waitMs)
-    return
+    if (isClean) backgroundClock.setTimer(() => process.exit(code), OWN_EXIT_MS)
+    else process.exit(code)
+  } else if (process.listenerCount(signal) > 0) {
+    // Only `signal-exit` is left. It stops listening, runs its hooks, and raises the signal, unless a hook takes over.
+    process.once('removeListener', () => process.once(signal, () => endProcess(signal, isClean)))
+    process.emit(signal, signal)
+    // A listener for a signal does not keep the process alive until Node has read it.
+    void nextTurn().then(nextTurn)
+  } else exitBy(signal, code, isClean)
+}
+
+function exitBy(signal: NodeJS.Signals, code: number, isClean: boolean): void {
+  const raise = (): void => {
+    try {
+      process.kill(process.pid, signal)
+    } catch {
+      // Windows cannot raise SIGHUP and SIGBREAK.
+      process.exitCode = code
+    }
   }
-  const last = (): void => raise(signal)
-  process.once('exit', last)
+  process.once('exit', raise)
   try {
-    exit()
+    // This code counts if an earlier listener exits by itself.
+    process.exit(isClean ? process.exitCode : code)
   } catch (error) {
     // An earlier listener has thrown it.
     process.stderr.write(`${inspect(error)}\n`)
   }
-  process.off('exit', last)
-  last()
-}
-
-function raise(signal: NodeJS.Signals): void {
-  try {
-    // Only `signal-exit` is left. It runs its hooks, and raises the signal itself.
-    if (process.listenerCount(signal) > 0) process.emit(signal, signal)
-    else process.kill(process.pid, signal)
-  } catch {
-    // Windows cannot raise SIGHUP and SIGBREAK.
-  }
+  process.off('exit', raise)
+  raise()
 }

@@ -42,6 +42,8 @@ export interface ProxyEvents {
 
 /** The default of a drain of the registry. */
 const GRACE_MS = 10_000
+/** The last requests of a drain may take so much longer than those before them. */
+const SPARE_FACTOR = 1.5
 /** Further requests of one connection make the proxy close it. Each would otherwise hold a connection to an instance. */
 const MAX_PIPELINED = 32
 
@@ -126,6 +128,8 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
   readonly #connections = new Map<Socket, Set<Forwarding>>()
   readonly #participant: Participant
   #table: RouteTable
+  /** The longest request that has ended since the drain began. */
+  #longestMs = 0
   #closing: Promise<void> | undefined
 
   /** @internal Use `serveProxy`. */
@@ -153,6 +157,8 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
     const ended = closer.closed.then(() => this.#context.caller.close())
     this.#participant = {
       isLast: true,
+      begin: () => void (this.#longestMs = 0),
+      needsMs: () => SPARE_FACTOR * this.#longestMs,
       finish() {
         closer.begin()
         return closer.finish().then(() => ended)
@@ -242,8 +248,9 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
     const { request, route, startedAt } = forwarding
     const { socket, method = '', url = '' } = request
     this.#connections.get(socket)?.delete(forwarding)
-    if (this.listenerCount('request') === 0) return
     const ms = performance.now() - startedAt
+    this.#longestMs = Math.max(this.#longestMs, ms)
+    if (this.listenerCount('request') === 0) return
     this.dispatch('request', {
       route: route?.name,
       service: route?.serviceName,

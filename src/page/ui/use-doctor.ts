@@ -29,7 +29,7 @@ interface DoctorState extends Reading<Examination> {
 function useSituation({ nodes, status }: PageState): object {
   const ofNodes = useMemo(() => fingerprintOf(nodes ?? []), [nodes])
   const unavailable = status?.unavailable.map(({ name }) => name).join('\n')
-  return useMemo(() => ({}), [ofNodes, unavailable, status?.frozen, status?.isolated])
+  return useMemo(() => ({}), [ofNodes, unavailable, status?.levers.join(), status?.frozen, status?.isolated])
 }
 
 /** The doctor asks every node, so it never runs on a timer. */

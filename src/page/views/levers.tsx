@@ -69,6 +69,14 @@ function Obeying({
     return <p class="banner warn">It is not known which nodes obey the lever: {sentence(survey.error)}</p>
   if (survey.value === undefined) return <p class="soft">Asking which nodes obey the lever…</p>
   const { ignoring, unknown, text } = obedienceOf(survey.value, author)
+  // A node gets a lever only from its author. So while that is gone, a list of administrators proves nothing.
+  if (!survey.value.views.some(({ id }) => id === author))
+    return (
+      <p class="banner warn">
+        Its administrator does not answer. Nodes that have started since then do not have the lever.
+        {ignoring > 0 && <bdi> At most {sentence(text)}</bdi>}
+      </p>
+    )
   return (
     <p class={ignoring > 0 ? 'banner bad' : unknown > 0 ? 'banner warn' : 'soft'}>
       <bdi>{sentence(text)}</bdi>

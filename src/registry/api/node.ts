@@ -17,7 +17,7 @@ export type RegistryNode = Pick<
   | 'afterEvents'
 >
 
-/** What a registry tells the layers above it, such as calls and `serve`, about its node. */
+/** @internal What a registry tells the layers above it, such as calls and `serve`, about its node. */
 export interface NodeState {
   /** Whether the node is behind after a pause of its process. */
   readonly thaw: Pick<LocalNode['thaw'], 'isBehind' | 'pauses' | 'whenOver'>

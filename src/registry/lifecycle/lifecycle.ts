@@ -1,4 +1,4 @@
-import { outsideRequests, Scope } from '../../base/context.ts'
+import { outsideRequests } from '../../base/context.ts'
 import { deferred } from '../../base/deferred.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -11,6 +11,7 @@ import type { Drain } from '../registration/drain.ts'
 import type { Registrations } from '../registration/registrations.ts'
 import { CleanUps, type CleanUp } from './clean-ups.ts'
 import type { Dependents } from './dependents.ts'
+import { RunningHandlers } from './running-handlers.ts'
 
 /**
  * A registry passes these states in order. `close` skips `draining`.
@@ -24,14 +25,6 @@ import type { Dependents } from './dependents.ts'
  * | `ended`    |                        | runs its `after`           | ends calls  | throws             |
  */
 export type LifecycleState = 'open' | 'draining' | 'closing' | 'cleaning' | 'ended'
-
-/** A handler of a request. If it asks for the stop, it may wait for it, so the stop must not wait for it in turn. */
-export interface Asker {
-  /** Whether its response is still open. */
-  readonly isAnswering: boolean
-  /** The stop no longer waits for it. */
-  release(): void
-}
 
 export interface LifecycleParts {
   readonly tracker: Tracker
@@ -52,8 +45,7 @@ export interface LifecycleParts {
 export class Lifecycle {
   readonly drain: Drain
   readonly cleanUps: CleanUps
-  /** Tells which handler of `serve` has started the present code. */
-  readonly askers = new Scope<Asker>()
+  readonly handlers: RunningHandlers
   readonly #parts: LifecycleParts
   #state: LifecycleState = 'open'
   #isShutDown = false
@@ -68,6 +60,7 @@ export class Lifecycle {
   constructor(parts: LifecycleParts) {
     this.#parts = parts
     this.drain = parts.drain
+    this.handlers = new RunningHandlers(parts.clock)
     this.cleanUps = new CleanUps((error) => parts.log.cleanUpFailed(error))
   }
 
@@ -145,13 +138,12 @@ export class Lifecycle {
 
   /** See `registry.close`. */
   close(): Promise<void> {
-    const asker = this.askers.current
-    asker?.release()
     this.#endCalls()
     this.#leave(new RollcallError('ROLLCALL_CLOSED'))
+    const left = this.#left.promise
+    if (this.#isShutDown || this.cleanUps.areFinished) return left
     // `after` waits for the open responses, so a handler that has yet to answer cannot wait for it.
-    const waits = !this.#isShutDown && !this.cleanUps.areFinished && asker?.isAnswering !== true
-    return waits ? this.untilStopped() : this.#left.promise
+    return this.handlers.excuseWaiter(this.untilStopped(), left)
   }
 
   /** The tracker has closed. Unless this class has asked for that, it is the same as `close`. */
@@ -190,7 +182,6 @@ export class Lifecycle {
     await beforeEnd()
 
     this.#state = 'ended'
-    this.askers.end()
     this.#release(SHUTDOWN)
     this.#ended.resolve()
   }

@@ -50,9 +50,10 @@ export class StopRequests {
     const lifecycle = this.#lifecycle
     const cleanUp = lifecycle.addCleanUp(after, this.#timesOf(drain).graceMs)
     if (signals === undefined) {
-      lifecycle.askers.current?.release()
       this.#join(drain)
-    } else if (!lifecycle.isClosed) {
+      return lifecycle.handlers.excuseWaiter(lifecycle.untilStopped(cleanUp))
+    }
+    if (!lifecycle.isClosed) {
       if (!getsSignals) warnOfWorker(signals)
       this.#listen(new StopListener(signals), drain, cleanUp)
     }

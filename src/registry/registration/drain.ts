@@ -23,8 +23,8 @@ export interface DrainReports {
 
 /** Lateness of a timer that is normal, ms. */
 const SLACK_MS = 50
-/** After this share of `graceMs`, the last participants stop accepting in any case. Otherwise they would get no time. */
-const LAST_CALL = 0.9
+/** The last participants get at least this share of `graceMs` to finish, and at most half. */
+const LAST_SHARE = 0.1
 
 /**
  * Waits for the work of its participants, with one deadline for all. After `begin`, it passes these phases:
@@ -39,7 +39,7 @@ export class Drain {
   readonly #reports: DrainReports
   #phase: 'open' | 'settling' | 'working' | 'last' | 'over' = 'open'
   readonly #participants = new Map<Participant, 'waiting' | 'finishing' | 'finished'>()
-  readonly #untils = new Set<Until>()
+  readonly #untils = new Map<Until, Participant>()
   /** The times of each caller, and what cancels their timers. */
   readonly #limits = new Map<DrainTimes, () => void>()
   /** A service has no server, so only an `until` can tell when its calls have ended. Otherwise the drain takes all of `graceMs`. */
@@ -96,7 +96,6 @@ export class Drain {
       this.#advance()
       return
     }
-    this.#untils.add(until)
     // A function that gets no time cannot be blamed. It is called nevertheless, because it may close a server.
     let hadTime = false
     const finish = async (): Promise<void> => {
@@ -107,7 +106,9 @@ export class Drain {
         if (!signal.aborted) this.#reports.drainFailed(error)
       }
     }
-    this.add({ finish, cut: () => ({ untils: Number(hadTime) }) })
+    const participant = { finish, cut: () => ({ untils: Number(hadTime) }) }
+    this.#untils.set(until, participant)
+    this.add(participant)
   }
 
   /** Both times count from now, and matter only if they end before those of other callers. Returns a function that takes them back. */
@@ -115,9 +116,14 @@ export class Drain {
     if (this.#phase === 'over') return () => undefined
     const { graceMs, settleMs } = times
     const settling = new AbortController()
+    const planLastCall = (): void => {
+      const needs = [...this.#participants.keys()].map((each) => each.needsMs?.() ?? 0)
+      const inMs = Math.max(0, graceMs / 2 - Math.max(graceMs * LAST_SHARE, ...needs))
+      timers.push(setDeadline(this.#clock, () => this.#finishWhere(({ isLast }) => isLast), inMs))
+    }
     const timers = [
       setDeadline(this.#clock, () => this.#expire(graceMs), graceMs),
-      setDeadline(this.#clock, () => this.#finishWhere(({ isLast }) => isLast), graceMs * LAST_CALL),
+      setDeadline(this.#clock, planLastCall, graceMs / 2),
     ]
     settle(this.#clock, Math.min(settleMs, graceMs), settling.signal).then(
       () => this.#settled(),
@@ -190,8 +196,9 @@ export class Drain {
   }
 
   #finishWhere(isDue: (participant: Participant) => boolean | undefined): void {
-    for (const [participant, state] of this.#participants) {
-      if (state !== 'waiting' || isDue(participant) !== true) continue
+    // Each `until` comes first, because it may close a server, which fails if that is closed already.
+    for (const participant of [...this.#untils.values(), ...this.#participants.keys()]) {
+      if (this.#participants.get(participant) !== 'waiting' || isDue(participant) !== true) continue
       this.#participants.set(participant, 'finishing')
       void participant.finish().then(() => {
         if (this.#participants.has(participant)) this.#participants.set(participant, 'finished')

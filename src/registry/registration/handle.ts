@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import type { Server as HttpServer } from 'node:http'
 import { deferred } from '../../base/deferred.ts'
 import { RollcallError } from '../../base/errors.ts'
+import { hidePasswords } from '../../base/passwords.ts'
 import { monitorState } from '../../tracker/monitors/monitor.ts'
 import { argumentError, checkOptions } from '../../base/validation.ts'
 import { checkDrain, type DrainOptions } from './drain-options.ts'
@@ -315,10 +316,12 @@ export class RegistrationHandle implements AsyncDisposable {
     options: object,
     inspect: (value: unknown, options: object) => string,
   ): string {
-    if (depth !== null && depth < 0) return '[RegistrationHandle]'
+    // Node 20 also calls this on a proxy of the object.
+    if ((depth !== null && depth < 0) || !(#entry in this)) return '[RegistrationHandle]'
     const { name, version, address, state, reason } = this.instance
     const fields = Object.entries({ name, version, address, state, reason, active: this.active })
-    return `RegistrationHandle ${inspect(Object.fromEntries(fields.filter(([, value]) => value !== undefined)), options)}`
+    const shown = Object.fromEntries(fields.filter(([, value]) => value !== undefined))
+    return hidePasswords(`RegistrationHandle ${inspect(shown, options)}`)
   }
 
   #checkActive(): void {

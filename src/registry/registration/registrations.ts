@@ -1,4 +1,3 @@
-import { outsideRequests } from '../../base/context.ts'
 import type { Server } from 'node:net'
 import { queueMicrotask } from '../../base/timers.ts'
 import { ServerCloser } from '../../base/stop/server-closer.ts'
@@ -214,11 +213,13 @@ export class Registrations {
   /** The server stays in the drain until it closes, even if its registration ends before. */
   #closeInDrain(server: Server | GrpcServer): void {
     if (this.#servers.has(server)) return
-    const participant = isGrpcServer(server) ? grpcParticipant(server) : new ServerCloser(server)
-    const closer = participant instanceof ServerCloser ? participant : undefined
-    this.#servers.set(server, closer)
+    const onClose = (): void => {
+      this.#servers.delete(server)
+      remove()
+    }
+    const participant = isGrpcServer(server) ? grpcParticipant(server) : new ServerCloser(server, { onClose })
+    this.#servers.set(server, participant instanceof ServerCloser ? participant : undefined)
     const remove = this.#parts.drain.add(participant)
-    void outsideRequests(() => closer?.closed.then(() => this.#servers.delete(server)).then(remove))
   }
 
   /** Replaces the levers that ignore probes. */

@@ -116,6 +116,27 @@ test.each([3, 4] as const)('beside signal-exit %s, its hook runs after the drain
   expect(result).toEqual({ end: 'SIGTERM', lines: ['drained', 'hook'] })
 })
 
+test.each([
+  ['both versions', SIGNAL_EXIT[3] + SIGNAL_EXIT[4], 'SIGTERM', ['hook', 'hook']],
+  [
+    'a hook that takes over',
+    `(await import('signal-exit')).onExit(() => Boolean(setTimeout(() => process.exit(7), 50)));`,
+    7,
+    [],
+  ],
+])('with %s of signal-exit, the listeners of exit run last', async (_, setUp, end, hooks) => {
+  const result = await run(`;${setUp}
+    process.on('exit', () => console.log('exit'))
+    await stopOn(['SIGTERM'], () => clearInterval(pool))
+    raise()`)
+  expect(result).toEqual({ end, lines: ['drained', ...hooks, 'exit'] })
+})
+
+test('a listener of exit that exits by itself does not turn a clean stop into a failure', async () => {
+  const result = await run(`process.on('exit', () => process.exit()); await stopOn(['SIGTERM']); raise()`)
+  expect(result).toEqual({ end: 0, lines: ['drained'] })
+})
+
 test('a later signal ends a process with two registries and both versions of signal-exit', async () => {
   const result = await run(`;${SIGNAL_EXIT[3]} ${SIGNAL_EXIT[4]}
     await stopOn(['SIGINT'], never, 1e6)

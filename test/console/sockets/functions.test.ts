@@ -150,4 +150,7 @@ test('a registration prints what it is', async () => {
   expect(inOneLine(await runLines(path, 'registry.registrations()\n'))).toBe(`[ ${printed} ]`)
   mail.unregister()
   expect(inOneLine(inspect(mail))).toBe(printed.replace('true', 'false'))
+  expect(inspect(new Proxy(mail, {}))).toContain('RegistrationHandle')
+  const address = 'http://ada:hunter2@127.0.0.1:81'
+  expect(inspect(registry.register({ name: 'Mail', version: '1.0.0', address }))).toContain('ada:***@')
 })

@@ -87,6 +87,20 @@ describePage('the page tells the truth about faults', (fixture) => {
     expect(driver.problems).toEqual([])
   })
 
+  test('it does not count who obeys a lever whose administrator has died', async () => {
+    const { nodes, url } = await startCluster()
+    const [, b] = nodes
+    for (const { registry } of nodes) registry.reload({ administrators: [b.id] })
+    b.registry.levers.pull({ kind: 'out-of-service', service: 'Mail', reason: 'so', forMs: HOUR_MS })
+    const driver = await fixture().open({ url, hash: '#/levers' })
+    await waitFor(async () => expect(await driver.panel('In force')).toContain('4 of 4 nodes obey'))
+    b.crash()
+    await waitFor(async () =>
+      expect(await driver.panel('In force')).toContain('administrator does not answer'),
+    )
+    expect(await driver.panel('In force')).not.toContain('nodes obey')
+  })
+
   test('an instance that hangs is not ready: in the tag, the tiles, the filter and the warning', async () => {
     const { nodes, url } = await startCluster()
     const [, b, c] = nodes

@@ -355,11 +355,12 @@ describe('S3: after', () => {
 })
 
 describe('a participant that is last', () => {
-  async function withLast(workMs: number, offers: boolean) {
+  async function withLast(workMs: number, offers: boolean, needsMs = 0) {
     const started = await start({ offers })
     const finish = vi.fn(started.now)
     started.registry.lifecycle.drain.add({
       isLast: true,
+      needsMs: () => needsMs,
       finish: () => (finish(), started.sleep(workMs)),
       cut: () => ({ proxied: 2 }),
     })
@@ -373,10 +374,14 @@ describe('a participant that is last', () => {
     expect(warnings).toEqual([expect.stringContaining('cuts 2 requests through the proxy')])
   })
 
-  test('gets the last tenth of a drain that takes all of graceMs', async () => {
-    const { registry, timeOf, finish, warnings } = await withLast(800, true)
+  test.each([
+    [0, 9_000],
+    [3_000, 7_000],
+    [60_000, 5_000],
+  ])('and needs %i ms stops accepting at %i ms, if the drain takes all of graceMs', async (needsMs, atMs) => {
+    const { registry, timeOf, finish, warnings } = await withLast(800, true, needsMs)
     expect(await timeOf(registry.shutdown())).toBe(10_000)
-    expect([finish.mock.results, warnings]).toEqual([[{ type: 'return', value: 9_000 }], []])
+    expect([finish.mock.results, warnings]).toEqual([[{ type: 'return', value: atMs }], []])
   })
 })
 

@@ -4,6 +4,8 @@ import * as http2 from 'node:http2'
 import * as https from 'node:https'
 import { connect, type AddressInfo } from 'node:net'
 import { buffer, text } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { deferred } from '../../../src/base/deferred.ts'
@@ -83,6 +85,30 @@ describe('a response that has ended, but is still being sent', () => {
     expect(await buffer(response)).toHaveLength(LARGE.length)
     await stopped
     expect([warnings, onClose.mock.calls.length]).toEqual([[], 1])
+  })
+
+  test('arrives whole if its request came through checkContinue', async () => {
+    const { registry, port } = await offer(http.createServer().on('checkContinue', sendLarge))
+    const { swept } = await untilSwept(port)
+    const request = http.get({ host, port, agent: false, headers: { expect: '100-continue' } })
+    const [response] = (await once(request, 'response')) as [http.IncomingMessage]
+    const stopped = registry.shutdown(QUICK)
+    await swept
+    expect(await buffer(response)).toHaveLength(LARGE.length)
+    await stopped
+  })
+
+  test('keeps no idle connection open, and does not end one whose next request is arriving', async () => {
+    const { registry, port } = await offer(({ url }, response) => response.end(url === '/' ? LARGE : 'paid'))
+    const [idle, arriving] = [connect(port, host), connect(port, host)]
+    for (const socket of [idle, arriving]) socket.write('GET /pay HTTP/1.1\r\nHost: a\r\n\r\n')
+    await Promise.all([once(idle, 'data'), once(arriving, 'data')])
+    arriving.write('GET /pay HTTP/1.1\r\n')
+    const response = await ask(port)
+    const stopped = registry.shutdown(QUICK)
+    await once(idle, 'close')
+    expect(await text(arriving.end('Host: a\r\n\r\n'))).toMatch(/paid$/)
+    await Promise.all([buffer(response), stopped])
   })
 
   test('arrives whole when the registration ends', async () => {
@@ -169,6 +195,11 @@ describe('a handler of serve', () => {
 
   test.each([
     ['a stream', undefined, (response) => response.write('a')],
+    [
+      'two pipelined streams',
+      'GET / HTTP/1.1\r\nHost: a\r\n\r\n'.repeat(2),
+      (response) => response.write('a'),
+    ],
     ['an upload', 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\na', ignore],
   ])('whose caller left in the middle of %s does not hold up the stop', async (_, head, begin) => {
     const offered = await offer((_, response) => (begin(response), never))
@@ -186,19 +217,55 @@ describe('a handler of serve', () => {
     expect(offered.warnings).toEqual([])
   })
 
-  test('that asks for the stop does not hold it up, but the others do', async () => {
+  const nested = async (depth: number, stop): Promise<void> => {
+    await (depth === 0 ? stop() : nested(depth - 1, stop))
+  }
+
+  test.each([
+    ['at once', (stop) => stop()],
+    ['after another wait', (stop) => new Promise(setImmediate).then(stop)],
+    ['from a timer', (stop) => new Promise((resolve) => setImmediate(() => resolve(stop())))],
+    ['beside other work', (stop) => Promise.all([stop(), new Promise(setImmediate)])],
+    ['below 50 other functions', (stop) => nested(50, stop)],
+    ['only later', (stop, stopped = stop()) => sleep(100).then(() => stopped)],
+  ])('that awaits the stop %s does not hold it up, but the others do', async (_, wait) => {
     const [work, stopped] = [deferred(), deferred()]
+    const { stackTraceLimit } = Error
     const { registry, port, server } = await offer(async ({ url }, response) => {
       response.end()
-      await (url === '/stop' ? new Promise(setImmediate).then(() => registry.shutdown(QUICK)) : work.promise)
+      await (url === '/stop' ? wait(() => registry.shutdown(QUICK)) : work.promise)
       if (url === '/stop') stopped.resolve()
     })
     await text(await ask(port))
-    await Promise.all([once(server, 'close'), ask(port, '/stop').then(text)])
+    const { swept } = await untilSwept(port)
+    await Promise.all([swept, once(server, 'close'), ask(port, '/stop').then(text)])
+    await new Promise(setImmediate)
+    expect([registry.closed, Error.stackTraceLimit]).toEqual([false, stackTraceLimit])
+    work.resolve()
+    await stopped.promise
+  })
+
+  test('that begins the stop without awaiting it is work like any other', async () => {
+    const work = deferred()
+    const { registry, port, server } = await offer(async (_, response) => {
+      response.end()
+      void registry.shutdown(QUICK)
+      await work.promise
+    })
+    const { swept } = await untilSwept(port)
+    await Promise.all([swept, once(server, 'close'), ask(port).then(text)])
     await new Promise(setImmediate)
     expect(registry.closed).toBe(false)
     work.resolve()
-    await stopped.promise
+    await once(registry.tracker, 'close')
+  })
+
+  test('adds no listener to its response, beyond that of its server', async () => {
+    const counts: number[] = []
+    const { port, server } = await offer(({ url }) => (url === '/async' ? sleep(0) : undefined))
+    server.on('request', (_, response) => counts.push(response.end().listenerCount('close')))
+    for (const path of ['/', '/async']) await text(await ask(port, path))
+    expect(counts).toEqual([1, 1])
   })
 
   test.each([
@@ -217,6 +284,22 @@ describe('a handler of serve', () => {
     await stopped
     expect([await seen.promise, warnings]).toEqual([afterCount, []])
   })
+})
+
+test('until may close a server that the stop closes too', async () => {
+  const { registry, server, warnings } = await offer(http.createServer())
+  const until = vi.fn(promisify((_, done) => server.close(done)))
+  await registry.shutdown({ ...QUICK, until })
+  expect([until.mock.calls.length, warnings]).toEqual([1, []])
+})
+
+test('a server that listens again at once, and is registered again, is closed by the stop', async () => {
+  const { registry, server } = await offer(http.createServer())
+  await new Promise((resolve) =>
+    server.close(() => server.listen(0, () => resolve(registry.register(BILLING, { server })))),
+  )
+  await registry.shutdown(QUICK)
+  expect(server.listening).toBe(false)
 })
 
 describe('a proxy', () => {
@@ -241,6 +324,15 @@ describe('a proxy', () => {
     await swept
     expect(await buffer(await response.promise)).toHaveLength(LARGE.length)
     await stopped
+    expect(warnings).toEqual([])
+  })
+
+  test('stops accepting in time for its slow requests, if the drain takes all of graceMs', async () => {
+    const { registry, port, warnings } = await proxyTo((_, response) => setTimeout(() => response.end(), 800))
+    registry.register({ name: 'Gateway', version: '1.0.0' })
+    const calling = setInterval(() => void ask(port).then(text).catch(ignore), 100)
+    await registry.shutdown({ graceMs: 4_000 })
+    clearInterval(calling)
     expect(warnings).toEqual([])
   })
 

@@ -43,7 +43,7 @@ async function startCaller() {
 
 test.each([
   [LONG_MS, 'paid', []],
-  [100, status.CANCELLED, [expect.stringContaining('cuts 1 gRPC server with open calls')]],
+  [100, status.CANCELLED, [expect.stringContaining('cuts 1 gRPC server, with any open calls')]],
 ])('a stop with graceMs %i ends a running call with %s', async (graceMs, result, lines) => {
   const { call, offer } = await startCaller()
   const accepted = deferred<sendUnaryData<string>>()

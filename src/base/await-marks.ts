@@ -1,0 +1,43 @@
+// Tells which promise is waiting for the async function that runs at this moment. V8's async stack traces list the functions
+// that await it, directly or through others. They cost nothing until one is taken. An `AsyncLocalStorage` could tell the same,
+// but before Node 24 it makes all promises of the process several times slower.
+//
+// A trace ends at a callback, and at a promise that is awaited twice. So a waiter can be missed, but none is made up.
+
+/** Deeper than the middleware of a framework. */
+const MAX_FRAMES = 500
+
+let count = 0
+
+/** Stands for a promise in a stack trace. Nothing else may await that promise. */
+export class AwaitMark {
+  readonly #promise: Promise<void>
+  #name: string | undefined
+
+  constructor(promise: Promise<void>) {
+    this.#promise = promise
+  }
+
+  /** The name of a function that awaits the promise. The first read starts that function. */
+  get name(): string {
+    if (this.#name !== undefined) return this.#name
+    const wait = async (): Promise<void> => {
+      await this.#promise
+    }
+    void Object.defineProperty(wait, 'name', { value: (this.#name = `rollcall_mark_${count++}`) })()
+    return this.#name
+  }
+}
+
+/** The one whose promise waits for the present async function. */
+export function findWaiting<Item extends { readonly mark: AwaitMark }>(
+  items: Iterable<Item>,
+): Item | undefined {
+  const byName = new Map([...items].map((item) => [item.mark.name, item]))
+  const { stackTraceLimit } = Error
+  // Unlike an assignment, this does not throw if `Error` is frozen.
+  Reflect.set(Error, 'stackTraceLimit', MAX_FRAMES)
+  const { stack } = new Error()
+  Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
+  return byName.get(/rollcall_mark_\d+/.exec(stack ?? '')?.[0] ?? '')
+}
