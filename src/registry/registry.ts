@@ -452,7 +452,7 @@ export class Registry extends Emitter<RegistryEvents> {
    * Leaves the cluster, ends every registration, and refuses new calls. Idempotent. Never rejects.
    *
    * It then waits for each `after` that was given to `startRegistry` or `shutdown`, for at most 10 s or the longest `graceMs`.
-   * It does not wait during a shutdown, nor in an async handler of `serve` that has yet to answer.
+   * It does not wait during a shutdown. `after` waits for open requests, so answer a request before you await this in its route.
    */
   close(): Promise<void> {
     return this.#parts.lifecycle.close()

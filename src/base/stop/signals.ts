@@ -116,10 +116,13 @@ function endProcess(signal: NodeJS.Signals, isClean: boolean): void {
     else process.exit(code)
   } else if (process.listenerCount(signal) > 0) {
     // Only `signal-exit` is left. It stops listening, runs its hooks, and raises the signal, unless a hook takes over.
-    process.once('removeListener', () => process.once(signal, () => endProcess(signal, isClean)))
+    const again = (): void => endProcess(signal, isClean)
+    process.once('removeListener', () => process.once(signal, again))
     process.emit(signal, signal)
-    // A listener for a signal does not keep the process alive until Node has read it.
-    void nextTurn().then(nextTurn)
+    // Node reads a signal between any two turns, which also keep the process alive.
+    void nextTurn()
+      .then(nextTurn)
+      .then(() => process.off(signal, again))
   } else exitBy(signal, code, isClean)
 }
 

@@ -132,6 +132,14 @@ test.each([
   expect(result).toEqual({ end, lines: ['drained', ...hooks, 'exit'] })
 })
 
+test('a hook of signal-exit that takes over can raise the signal later', async () => {
+  const result = await run(`
+    ;(await import('signal-exit')).onExit(() => Boolean(setTimeout(raise, 200)))
+    await stopOn(['SIGTERM'], () => clearInterval(pool))
+    raise()`)
+  expect(result).toEqual({ end: 'SIGTERM', lines: ['drained'] })
+})
+
 test('a listener of exit that exits by itself does not turn a clean stop into a failure', async () => {
   const result = await run(`process.on('exit', () => process.exit()); await stopOn(['SIGTERM']); raise()`)
   expect(result).toEqual({ end: 0, lines: ['drained'] })
