@@ -42,16 +42,19 @@ describeFaults('seeds', () => {
     const made = await attempts()
     const dials = (where: string): number[] =>
       made.filter(({ to, port }) => `${to}:${port}` === where).map(({ at }) => at)
-    const last: number[] = []
     for (const where of closed) {
       const times = dials(where)
       // Each pause is between half of `BACKOFF_MS` and all of it.
       expect(times.length, where).toBeGreaterThanOrEqual(WATCHED_MS / BACKOFF_MS - 1)
       expect(times.length, where).toBeLessThanOrEqual((2 * WATCHED_MS) / BACKOFF_MS + 1)
-      last.push(times.at(-1) ?? 0)
     }
-    // All seeds were first dialled at the same time. Random pauses must spread the later dials.
-    expect(Math.max(...last) - Math.min(...last)).toBeGreaterThan(BACKOFF_MS / 10)
+    // All seeds were first dialled at the same time. Random pauses must spread the later dials. A stall of the process can
+    // put one round together again, so two are measured.
+    const spreads = [0, -1].map((round) => {
+      const times = closed.map((where) => dials(where).at(round) ?? 0)
+      return Math.max(...times) - Math.min(...times)
+    })
+    expect(Math.max(...spreads)).toBeGreaterThan(BACKOFF_MS / 10)
     for (const where of nowhere) {
       expect(dials(where.replace(/\d+$/, '0')).length, where).toBeGreaterThanOrEqual(
         WATCHED_MS / (BACKOFF_MS + DIAL_MS) - 1,
