@@ -2,7 +2,7 @@
 // that await it, directly or through others. They cost nothing until one is taken. An `AsyncLocalStorage` could tell the same,
 // but before Node 24 it makes all promises of the process several times slower.
 //
-// A trace ends at a callback, and at a promise that is awaited twice. So a waiter can be missed, but none is made up.
+// A trace ends at a callback, at a promise that is awaited twice, and in code that was compiled to generators. So a waiter can be missed, but none is made up.
 
 /** Deeper than the middleware of a framework. */
 const MAX_FRAMES = 500
@@ -34,10 +34,20 @@ export function findWaiting<Item extends { readonly mark: AwaitMark }>(
   items: Iterable<Item>,
 ): Item | undefined {
   const byName = new Map([...items].map((item) => [item.mark.name, item]))
-  const { stackTraceLimit } = Error
+  return byName.get(/rollcall_mark_\d+/.exec(namesOnStack())?.[0] ?? '')
+}
+
+/** The usual format would load the source maps of the program, which can take a second. */
+function namesOnStack(): string {
+  const settings = {
+    stackTraceLimit: MAX_FRAMES,
+    prepareStackTrace: (_: Error, sites: NodeJS.CallSite[]): string =>
+      sites.map((site) => site.getFunctionName()).join(),
+  }
+  const before = Object.keys(settings).map((key): [string, unknown] => [key, Reflect.get(Error, key)])
   // Unlike an assignment, this does not throw if `Error` is frozen.
-  Reflect.set(Error, 'stackTraceLimit', MAX_FRAMES)
-  const { stack } = new Error()
-  Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
-  return byName.get(/rollcall_mark_\d+/.exec(stack ?? '')?.[0] ?? '')
+  for (const [key, value] of Object.entries(settings)) Reflect.set(Error, key, value)
+  const { stack = '' } = new Error()
+  for (const [key, value] of before) Reflect.set(Error, key, value)
+  return stack
 }

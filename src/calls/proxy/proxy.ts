@@ -128,7 +128,8 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
   readonly #connections = new Map<Socket, Set<Forwarding>>()
   readonly #participant: Participant
   #table: RouteTable
-  /** The longest request that has ended since the drain began. */
+  #drainingSince = Infinity
+  /** The longest request within the drain. An earlier one that ends in it is often a stream. */
   #longestMs = 0
   #closing: Promise<void> | undefined
 
@@ -157,7 +158,7 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
     const ended = closer.closed.then(() => this.#context.caller.close())
     this.#participant = {
       isLast: true,
-      begin: () => void (this.#longestMs = 0),
+      begin: () => void (this.#drainingSince = performance.now()),
       needsMs: () => SPARE_FACTOR * this.#longestMs,
       finish() {
         closer.begin()
@@ -249,7 +250,7 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
     const { socket, method = '', url = '' } = request
     this.#connections.get(socket)?.delete(forwarding)
     const ms = performance.now() - startedAt
-    this.#longestMs = Math.max(this.#longestMs, ms)
+    if (startedAt >= this.#drainingSince) this.#longestMs = Math.max(this.#longestMs, ms)
     if (this.listenerCount('request') === 0) return
     this.dispatch('request', {
       route: route?.name,

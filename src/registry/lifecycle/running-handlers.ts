@@ -20,7 +20,7 @@ export class RunningHandlers {
   readonly #clock: Clock
   readonly #runs = new Set<Run>()
   /** Those whose response is open, with their promises. */
-  readonly #byResponse = new WeakMap<ServerResponse, readonly [Run, Promise<void>]>()
+  readonly #byResponse = new Map<ServerResponse, readonly [Run, Promise<void>]>()
   /** A promise that is garbage collected will never settle. */
   readonly #collected = new FinalizationRegistry<Run>((run) => this.#release(run))
 
@@ -38,7 +38,8 @@ export class RunningHandlers {
 
   responseClosed(response: ServerResponse): void {
     const [run, running] = this.#byResponse.get(response) ?? []
-    if (run === undefined || running === undefined || !this.#runs.has(run)) return
+    if (run === undefined || running === undefined) return
+    this.#byResponse.delete(response)
     run.response = undefined
     this.#collected.register(running, run)
     if (response.writableEnded) return
@@ -88,6 +89,7 @@ export class RunningHandlers {
 
   #release(run: Run): void {
     this.#runs.delete(run)
+    if (run.response !== undefined) this.#byResponse.delete(run.response)
     for (const callback of run.onEnd.splice(0)) callback()
   }
 }

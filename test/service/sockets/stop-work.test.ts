@@ -230,7 +230,8 @@ describe('a handler of serve', () => {
     ['only later', (stop, stopped = stop()) => sleep(100).then(() => stopped)],
   ])('that awaits the stop %s does not hold it up, but the others do', async (_, wait) => {
     const [work, stopped] = [deferred(), deferred()]
-    const { stackTraceLimit } = Error
+    const settings = () => [Error.stackTraceLimit, Reflect.get(Error, 'prepareStackTrace') as unknown]
+    const before = settings()
     const { registry, port, server } = await offer(async ({ url }, response) => {
       response.end()
       await (url === '/stop' ? wait(() => registry.shutdown(QUICK)) : work.promise)
@@ -240,7 +241,7 @@ describe('a handler of serve', () => {
     const { swept } = await untilSwept(port)
     await Promise.all([swept, once(server, 'close'), ask(port, '/stop').then(text)])
     await new Promise(setImmediate)
-    expect([registry.closed, Error.stackTraceLimit]).toEqual([false, stackTraceLimit])
+    expect([registry.closed, settings()]).toEqual([false, before])
     work.resolve()
     await stopped.promise
   })
@@ -325,6 +326,23 @@ describe('a proxy', () => {
     expect(await buffer(await response.promise)).toHaveLength(LARGE.length)
     await stopped
     expect(warnings).toEqual([])
+  })
+
+  test('goes on accepting after half of graceMs, although an old stream has just ended', async () => {
+    const { registry, port } = await proxyTo(({ url }, response) =>
+      url === '/stream' ? response.write('a') && streams.push(response) : response.end('paid'),
+    )
+    const streams: http.ServerResponse[] = []
+    const stream = text(await ask(port, '/stream'))
+    // Its age is the subject.
+    await sleep(1_500)
+    const until = vi.fn(async () => {
+      streams[0]!.end()
+      await Promise.all([stream, sleep(2_200)])
+      return text(await ask(port))
+    })
+    await registry.shutdown({ settleMs: 0, graceMs: 4_000, until })
+    expect(until).toHaveResolvedWith('paid')
   })
 
   test('stops accepting in time for its slow requests, if the drain takes all of graceMs', async () => {
