@@ -266,6 +266,14 @@ describe('S3: after', () => {
     expect([inner.mock.calls.length, warnings]).toEqual([1, []])
   })
 
+  test('does not wait for a slow one of its own registry, also when a quick one has ended', async () => {
+    const { registry, now, sleep, timeOf } = await start({ offers: false })
+    for (const ms of [0, 5_000]) void registry.shutdown({ after: () => sleep(ms) })
+    const after = vi.fn(() => sleep(1_000).then(() => registry.shutdown().then(now)))
+    await timeOf(registry.shutdown({ after }))
+    expect(after).toHaveResolvedWith(1_000)
+  })
+
   test('runs on a registry that has ended, and takes no listener', async () => {
     const { registry, sleep, timeOf } = await start({ offers: false })
     await timeOf(registry.shutdown())
