@@ -143,7 +143,7 @@ export interface AccessFingerprints {
 }
 
 /**
- * Connects a node with others. Implemented by `transports/memory` and `transports/libp2p`.
+ * Connects a node with others. Implemented by `testing/memory` and `transports/libp2p`.
  *
  * Every transport needs the members that are declared here. Those that it inherits are its capabilities, and are all optional.
  */
