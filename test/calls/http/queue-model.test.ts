@@ -135,6 +135,7 @@ test.each(Array.from({ length: effort(1_000, 100) }, (_, at) => at + 1))(
       })
 
       const picks = vi.spyOn(Selector.prototype, 'pickOf').mockClear()
+      const begins = vi.spyOn(CallTracker.prototype, 'begin').mockClear()
       const ends = vi.spyOn(CallTracker.prototype, 'end').mockClear()
 
       const some = <Item>(items: readonly Item[], act: (item: Item) => unknown) =>
@@ -194,7 +195,9 @@ test.each(Array.from({ length: effort(1_000, 100) }, (_, at) => at + 1))(
       expect(followers.size).toBe(0)
       expect(listeners()).toEqual(listenersBefore)
       expect(calls.flatMap(({ aborter }) => getEventListeners(aborter.signal, 'abort'))).toEqual([])
-      expect(ends.mock.calls).toHaveLength(picks.mock.calls.length)
+      // The garbage collector may end unread responses of earlier tests meanwhile.
+      const ownEnds = ends.mock.contexts.filter((tracker) => begins.mock.contexts.includes(tracker))
+      expect(ownEnds).toHaveLength(picks.mock.calls.length)
       await net.settle(stage.fetch.close())
       await net.settle(Promise.all([caller, ...stage.nodes].map((node) => node.close())))
       await net.run(1_000)
