@@ -34,7 +34,8 @@ export async function openNode(
   const { name, tracker } = setup
   const { libp2p, transport } = await (setup.line === 2 ? onLine2(setup, cut) : onLine3(setup, cut))
   tap(transport)
-  return { registry: await createRegistry({ name, ...tracker, transport }), transport, libp2p }
+  // The log keeps a timer for each warning for over ten minutes, which would look like a leak.
+  return { registry: await createRegistry({ name, logger: false, ...tracker, transport }), transport, libp2p }
 }
 
 type Parts = Omit<OpenNode, 'registry'>
