@@ -288,12 +288,10 @@ test('lookups prefer the highest version, whichever node has it', async () => {
     expect(versionOf('1.0.0')).toBe('1.10.0')
     expect(versionOf('~> 1.0')).toBe('1.10.0')
     expect(versionOf('3.0.0')).toBe('noversion')
-    expect(c.registry.lookupAll('S', '^1 || ^2').map(({ version }) => version)).toEqual([
-      '2.1.0',
-      '2.0.0-rc.1',
-      '1.10.0',
-      '1.9.0',
-    ])
+    const versionsOf = (prerelease?: 'include') =>
+      c.registry.lookupAll('S', '^1 || ^2', { prerelease }).map(({ version }) => version)
+    expect(versionsOf()).toEqual(['2.1.0', '1.10.0', '1.9.0'])
+    expect(versionsOf('include')).toEqual(['2.1.0', '2.0.0-rc.1', '1.10.0', '1.9.0'])
   })
 })
 
