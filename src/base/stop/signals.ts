@@ -128,11 +128,12 @@ function endProcess(signal: NodeJS.Signals, isClean: boolean): void {
 
 function exitBy(signal: NodeJS.Signals, code: number, isClean: boolean): void {
   const raise = (): void => {
+    // On Deno, the process may exit before the signal has acted.
+    process.exitCode = code
     try {
       process.kill(process.pid, signal)
     } catch {
       // Windows cannot raise SIGHUP and SIGBREAK.
-      process.exitCode = code
     }
   }
   process.once('exit', raise)

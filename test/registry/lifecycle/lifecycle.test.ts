@@ -24,6 +24,7 @@ async function start({ offers = true } = {}) {
     await expect.poll(() => process.listenerCount('SIGUSR2')).toBe(listeners)
     kill.mockRestore()
     exit.mockRestore()
+    process.exitCode = undefined
     net.end()
   })
   const began = net.clock.now()

@@ -101,6 +101,14 @@ test.each([
   expect(result).toEqual({ end, lines: [] })
 })
 
+test('a process that exits before the raised signal acts has the code of that signal', async () => {
+  const result = await run(`
+    await startRegistry({ ...options, until: undefined })
+    process.kill = () => true
+    process.emit('SIGTERM', 'SIGTERM')`)
+  expect(result).toEqual({ end: 143, lines: ['after'] })
+})
+
 test('an exit after close() does not cut after', async () => {
   const result = await run(`
     const after = () => new Promise((resolve) => setTimeout(resolve, 50)).then(options.after)

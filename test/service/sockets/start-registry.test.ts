@@ -105,6 +105,7 @@ describe('a shutdown that the program starts', () => {
   test('with a further signal also waits for after, and then ends the process', async () => {
     const order = []
     vi.spyOn(process, 'exit').mockReturnValue()
+    onTestFinished(() => void (process.exitCode = undefined))
     vi.spyOn(process, 'kill').mockImplementation((_, signal) => order.push(signal) > 0)
     const after = () => setTimeout(50).then(() => order.push('after'))
     const registry = await start({ after, settleMs: 0 })
