@@ -217,6 +217,17 @@ describe('a handler of serve', () => {
     expect(offered.warnings).toEqual([])
   })
 
+  test('that answered over graceMs ago is still work', async () => {
+    const work = deferred()
+    onTestFinished(() => work.resolve())
+    const { registry, port, warnings } = await offer((_, response) => (response.end(), work.promise))
+    await text(await ask(port))
+    const answeredAt = performance.now()
+    await expect.poll(() => performance.now() - answeredAt).toBeGreaterThan(300)
+    await registry.shutdown({ settleMs: 0, graceMs: 200 })
+    expect(warnings).toEqual([expect.stringContaining('cuts 1 running handler')])
+  })
+
   const nested = async (depth: number, stop): Promise<void> => {
     await (depth === 0 ? stop() : nested(depth - 1, stop))
   }
