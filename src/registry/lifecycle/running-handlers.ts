@@ -75,7 +75,7 @@ export class RunningHandlers {
   async excuseWaiter(stopped: Promise<void>, ifAnswering = stopped): Promise<void> {
     const state = { isOver: false }
     void stopped.then(() => (state.isOver = true))
-    // A handler that calls before its first `await` is added only when that call has returned.
+    // A handler may call this before its first `await`. It is then not among the runs yet, because it has not returned its promise.
     await Promise.resolve()
     while (!state.isOver && this.#runs.size > 0) {
       await waitAtMost(this.#clock, CHECK_MS, stopped)
