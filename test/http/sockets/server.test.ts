@@ -1,6 +1,7 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { Server } from 'node:net'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { serveHttp } from '../../../src/http/index.ts'
 import type { HttpServerOptions } from '../../../src/http/index.ts'
 import { bundled } from '../../support/bundled.ts'
@@ -71,11 +72,13 @@ describe('a server', () => {
   })
 
   test('does not start when the registry closes before it listens', async () => {
+    const listen = vi.spyOn(Server.prototype, 'listen')
+    onTestFinished(() => listen.mockRestore())
     const serving = fixture.serve()
     const closing = fixture.registry.close()
     await expect(serving).rejects.toMatchObject({ code: 'ROLLCALL_CLOSED' })
     await closing
-    await expect.poll(() => process.getActiveResourcesInfo()).not.toContain('TCPServerWrap')
+    expect(listen.mock.contexts.map((server) => server.listening)).toEqual([false])
   })
 
   test('rejects when the port is in use, and removes its listeners', async () => {

@@ -35,6 +35,7 @@ async function startCaller() {
     )
   async function offer(who: Parameters<typeof listen>[0]) {
     const [started, { server, address }] = [await start(registry.addresses), await listen(who)]
+    onTestFinished(() => server.forceShutdown())
     await serve(started.registry, { ...SERVICE, address }, server)
     return started
   }
