@@ -1,6 +1,6 @@
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { NO_LOAD } from '../../../../src/base/time/load.ts'
 import type { NodeId } from '../../../../src/core/frame.ts'
@@ -125,8 +125,10 @@ const settle = (): Promise<void> => new Promise((resolve) => realTimeout(resolve
 async function untilSaved(what: string, holds: (peers: readonly KnownPeer[]) => boolean): Promise<void> {
   const deadline = realNow() + 10_000
   for (;;) {
-    const peers = await readPeers().catch(() => [])
-    if (holds(peers)) return
+    // Windows cannot replace an open file, so constant reads would use up all attempts of a write.
+    const isWriting = (await readdir(dirname(file))).some((name) => name.endsWith('.tmp'))
+    const peers = isWriting ? [] : await readPeers().catch(() => [])
+    if (!isWriting && holds(peers)) return
     if (realNow() > deadline) throw new Error(`the file must have ${what}, not ${JSON.stringify(peers)}`)
     await settle()
   }
