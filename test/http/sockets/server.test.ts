@@ -78,7 +78,7 @@ describe('a server', () => {
     const closing = fixture.registry.close()
     await expect(serving).rejects.toMatchObject({ code: 'ROLLCALL_CLOSED' })
     await closing
-    expect(listen.mock.contexts.map((server) => server.listening)).toEqual([false])
+    expect(listen.mock.contexts).toMatchObject([{ listening: false }])
   })
 
   test('rejects when the port is in use, and removes its listeners', async () => {
