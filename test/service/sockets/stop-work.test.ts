@@ -193,6 +193,25 @@ describe('a handler of serve', () => {
     expect(offered.warnings).toEqual([expect.stringContaining('cuts 1 open request, 1 running handler. ')])
   })
 
+  test('is counted once in the log, also if the registry has two servers', async () => {
+    const work = deferred()
+    onTestFinished(() => work.resolve())
+    const { registry, port, warnings } = await offer((_, response) => (response.end(), work.promise))
+    await serve(registry, { ...BILLING, name: 'Mail' }, ignore)
+    await text(await ask(port))
+    await registry.shutdown({ settleMs: 0, graceMs: 200 })
+    expect(warnings).toEqual([expect.stringContaining('cuts 1 running handler. ')])
+  })
+
+  test('does not hold up a close() without after', async () => {
+    const work = deferred()
+    onTestFinished(() => work.resolve())
+    const { registry, port } = await offer((_, response) => (response.end(), work.promise))
+    await text(await ask(port))
+    await registry.close()
+    expect(registry.closed).toBe(true)
+  })
+
   test.each([
     ['a stream', undefined, (response) => response.write('a')],
     [
