@@ -5,7 +5,7 @@ import { CountedClock } from '../../support/counted-clock.ts'
 import { keptLog } from '../../support/kept-log.ts'
 
 const BILLING = { name: 'Billing', version: '1.0.0' }
-const SIGNALS = ['SIGUSR2'] as const
+const SIGNALS = ['SIGHUP'] as const
 
 /** The registry under test knows Stock, which runs on `other`. */
 async function start({ offers = true } = {}) {
@@ -18,10 +18,10 @@ async function start({ offers = true } = {}) {
   await net.run(3_000)
   const kill = vi.spyOn(process, 'kill').mockReturnValue(true)
   const exit = vi.spyOn(process, 'exit').mockReturnValue(undefined as never)
-  const listeners = process.listenerCount('SIGUSR2')
+  const listeners = process.listenerCount('SIGHUP')
   onTestFinished(async () => {
     await net.settle(registry.close())
-    await expect.poll(() => process.listenerCount('SIGUSR2')).toBe(listeners)
+    await expect.poll(() => process.listenerCount('SIGHUP')).toBe(listeners)
     kill.mockRestore()
     exit.mockRestore()
     process.exitCode = undefined
@@ -32,7 +32,7 @@ async function start({ offers = true } = {}) {
   const now = () => Math.floor((net.clock.now() - began) / 100) * 100
   const sleep = (ms: number) => new Promise<void>((resolve) => net.clock.setTimer(resolve, ms))
   const timeOf = (promise: Promise<unknown>) => net.settle(promise.then(now), 200_000)
-  const raise = () => process.emit('SIGUSR2', 'SIGUSR2')
+  const raise = () => process.emit('SIGHUP', 'SIGHUP')
   const canCall = () => [registry.lifecycle.allowsCalls, registry.lookup('Stock').ok]
   return { net, registry, other: other!.registry, warnings, kill, now, sleep, timeOf, raise, canCall }
 }
@@ -183,7 +183,7 @@ describe('shutdowns that overlap', () => {
   test('wait for the until of a handler of the same signal, although nothing is offered', async () => {
     const { registry, sleep, timeOf, raise } = await start({ offers: false })
     const stopped = registry.shutdown({ signals: SIGNALS })
-    process.once('SIGUSR2', () => void registry.shutdown({ until: () => sleep(2_000) }))
+    process.once('SIGHUP', () => void registry.shutdown({ until: () => sleep(2_000) }))
     raise()
     expect(await timeOf(stopped)).toBe(3_000)
   })
@@ -278,9 +278,9 @@ describe('S3: after', () => {
   test('runs on a registry that has ended, and takes no listener', async () => {
     const { registry, sleep, timeOf } = await start({ offers: false })
     await timeOf(registry.shutdown())
-    const before = process.listenerCount('SIGUSR2')
+    const before = process.listenerCount('SIGHUP')
     const stopped = registry.shutdown({ signals: SIGNALS, after: () => sleep(3_000) })
-    expect(process.listenerCount('SIGUSR2')).toBe(before)
+    expect(process.listenerCount('SIGHUP')).toBe(before)
     expect([await timeOf(registry.shutdown()), await timeOf(stopped)]).toEqual([3_000, 3_000])
   })
 
@@ -295,7 +295,7 @@ describe('S3: after', () => {
       await net.run(54_000)
       expect(kill).not.toHaveBeenCalled()
       await net.settle(registry.stopRequests.finished)
-      expect(kill.mock.calls).toEqual([[process.pid, 'SIGUSR2']])
+      expect(kill.mock.calls).toEqual([[process.pid, 'SIGHUP']])
     },
   )
 
@@ -304,7 +304,7 @@ describe('S3: after', () => {
     ['shutdown', () => undefined],
   ] as const)('%s leaves no listener, and raises no signal', async (method, after) => {
     const { net, registry, kill } = await start({ offers: false })
-    const counts = () => ['SIGUSR2', 'exit'].map((event) => process.listenerCount(event))
+    const counts = () => ['SIGHUP', 'exit'].map((event) => process.listenerCount(event))
     const before = counts()
     void registry.shutdown({ signals: SIGNALS, after })
     expect(await net.settle(registry[method]().then(counts))).toEqual(before)

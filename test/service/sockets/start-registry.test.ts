@@ -109,9 +109,9 @@ describe('a shutdown that the program starts', () => {
     vi.spyOn(process, 'kill').mockImplementation((_, signal) => order.push(signal) > 0)
     const after = () => setTimeout(50).then(() => order.push('after'))
     const registry = await start({ after, settleMs: 0 })
-    void registry.shutdown({ signals: ['SIGUSR2'] }).then(() => order.push('resolved'))
-    process.emit('SIGUSR2', 'SIGUSR2')
-    await expect.poll(() => order).toEqual(['after', 'resolved', 'SIGUSR2'])
+    void registry.shutdown({ signals: ['SIGHUP'] }).then(() => order.push('resolved'))
+    process.emit('SIGHUP', 'SIGHUP')
+    await expect.poll(() => order).toEqual(['after', 'resolved', 'SIGHUP'])
   })
 
   test.each([
