@@ -56,6 +56,49 @@ test.each([
   }),
 )
 
+test.each([
+  ['is killed', (b: SimNode) => b.crash(), 0],
+  ['leaves', (b: SimNode) => void b.close(), 0],
+  ['lives on', () => undefined, 1],
+])('two syncs that fail with a node that then %s cause a warning only if it lives', (_, end, count) =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b] = (await cluster(2, { net })) as [SimNode, SimNode]
+    const error = new RollcallError('ROLLCALL_SYNC_FAILED', 'the connection dropped')
+    const warnings: unknown[] = []
+    warnOfProblems({ ...internalsOf(a.tracker), tracker: a.tracker }, (warning) => warnings.push(warning))
+    const listener = a.tracker.listeners('problem').at(-1)!
+    listener({ where: b.id, error })
+    listener({ where: b.id, error })
+    end(b)
+    await net.run(2_000)
+    expect(warnings).toHaveLength(count)
+    if (count === 0) return
+    listener({ where: b.id, error })
+    await net.run(2_000)
+    expect(warnings).toHaveLength(2)
+  }),
+)
+
+test.each([
+  ['ROLLCALL_SYNC_FAILED', 'is not put off', 600, true],
+  ['ROLLCALL_PEER_UNREACHABLE', 'is put off, because a seed may restart again', 40_000, false],
+] as const)('if %s is reported again and again, its warning %s', (code, _, periodMs, isWarned) =>
+  simulate({ seed: 1 }, async (net) => {
+    const tracker = await start(net, 'a', 'a-1', ['/memory/seed'])
+    await net.run(60_000)
+    const codes: unknown[] = []
+    warnOfProblems({ ...internalsOf(tracker), tracker }, ({ details }) => codes.push(details?.code))
+    const listener = tracker.listeners('problem').at(-1)!
+    for (let count = 0; count < 4; count++) {
+      listener({ where: '/memory/seed', error: new RollcallError(code, 'no answer') })
+      await net.run(periodMs)
+    }
+    expect(codes.includes(code)).toBe(isWarned)
+    await net.run(periodMs)
+    expect(codes).toContain(code)
+  }),
+)
+
 test('each failed sync is a problem, but only a repeated one with the same peer is logged', () =>
   simulate({ seed: 1 }, async (net) => {
     const { logger, lines } = recordLog()
@@ -74,8 +117,10 @@ test('each failed sync is a problem, but only a repeated one with the same peer 
     }
     await failSync('b')
     await failSync('c')
+    await net.run(1_000)
     expect(lines).toEqual([])
     await failSync('b')
+    await net.run(1_000)
     expect(problems).toEqual(['b', 'c', 'b'])
     expect(lines).toEqual([expect.stringMatching(/^warn b: unexpected end of input.*MTU/)])
   }))
