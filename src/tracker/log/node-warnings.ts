@@ -37,8 +37,8 @@ const FULL_SHARE = 0.99
 /** A seed that restarts is back within this time, and the back-off of its dials has passed too. */
 const RESTART_MS = 60_000
 
-/** Time in which a node learns that a peer whose connection has dropped has left or died. */
-const LAST_NEWS_MS = 1_000
+/** A peer that dies or leaves drops all its syncs at once. So failures within this time count as one. */
+const SAME_FAILURE_MS = 1_000
 
 /** Peers whose failed sync or dial is remembered. */
 const MAX_FAILED_PEERS = 256
@@ -48,31 +48,29 @@ export function warnOfProblems(
   local: Pick<LocalNode, 'tracker' | 'clock' | 'catchingUp' | 'nodeInfo'>,
   warn: (warning: Warning) => void,
 ): () => void {
-  const failedPeers = new BoundedMap<string, true>(MAX_FAILED_PEERS)
+  const firstFailedAt = new BoundedMap<string, number>(MAX_FAILED_PEERS)
   const { tracker, clock, catchingUp, nodeInfo } = local
-  const delayed = new BoundedMap<string, Timer>(MAX_FAILED_PEERS, (_, timer) => timer.cancel())
+  const silentSeeds = new BoundedMap<string, Timer>(MAX_FAILED_PEERS, (_, timer) => timer.cancel())
   const onProblem = ({ where, error }: TrackerEvents['problem'][0]): void => {
     if (isDialOfDeadNode(nodeInfo(where), error)) return
-    const key = `${error.code} ${where}`
-    const warnLater = (ms: number, stillHolds: () => boolean): void => {
-      const check = (): void => {
-        delayed.delete(key)
-        if (stillHolds()) warnOf(where, error)
-      }
-      delayed.get(key)?.cancel()
-      delayed.set(key, clock.setTimer(check, ms))
-    }
     // Processes that start together come up in any order, and a seed that restarts is back soon.
     if (error.code === 'ROLLCALL_PEER_UNREACHABLE' && nodeInfo(where) === undefined) {
-      const ms = clock.now() < catchingUp.startedAt + ALONE_MS ? ALONE_MS : RESTART_MS
-      warnLater(ms, () => problemGoesOn(tracker, where, error.code))
-    } else if (error.code === 'ROLLCALL_SYNC_FAILED') {
-      // A peer that ends drops all its syncs. A fault of the network makes syncs fail repeatedly, with a peer that lives on.
-      const wasKnown = nodeInfo(where) !== undefined
-      const livesOn = (node = nodeInfo(where)): boolean => (node === undefined ? !wasKnown : !isDead(node))
-      if (!failedPeers.has(where)) failedPeers.set(where, true)
-      else if (!delayed.has(key)) warnLater(LAST_NEWS_MS, livesOn)
-    } else warnOf(where, error)
+      const check = (): void => {
+        silentSeeds.delete(where)
+        if (problemGoesOn(tracker, where, error.code)) warnOf(where, error)
+      }
+      const isStarting = clock.now() < catchingUp.startedAt + ALONE_MS
+      silentSeeds.get(where)?.cancel()
+      silentSeeds.set(where, clock.setTimer(check, isStarting ? ALONE_MS : RESTART_MS))
+      return
+    }
+    // A peer that stops can end a sync before its goodbye arrives. A fault of the network makes the next sync fail too.
+    if (error.code === 'ROLLCALL_SYNC_FAILED') {
+      const firstAt = firstFailedAt.get(where) ?? clock.now()
+      firstFailedAt.set(where, firstAt)
+      if (clock.now() - firstAt < SAME_FAILURE_MS) return
+    }
+    warnOf(where, error)
   }
   const warnOf = (where: string, error: RollcallError): void => {
     warn({
@@ -127,7 +125,7 @@ export function warnOfProblems(
   const stopAlone = warnWhenAlone(local, warn)
   return () => {
     stopAlone()
-    for (const timer of delayed.values()) timer.cancel()
+    for (const timer of silentSeeds.values()) timer.cancel()
     tracker.off('problem', onProblem).off('rejected', onRejected).off('node_suspected', onSuspected)
     tracker.off('name_conflict', onNameConflict).off('isolated', onIsolated)
   }
@@ -141,10 +139,9 @@ function isDialOfDeadNode(node: NodeInfo | undefined, { code, message }: Rollcal
   // A process that has restarted with a new id answers at the address of the dead node, even before it is up here.
   const isExpected =
     code === 'ROLLCALL_PEER_UNREACHABLE' || message.includes('a node with another id answers')
-  return isExpected && node !== undefined && isDead(node)
+  const reason = isExpected ? node?.reason : undefined
+  return reason === 'refused' || reason === 'replaced'
 }
-
-const isDead = ({ reason }: NodeInfo): boolean => reason === 'refused' || reason === 'replaced'
 
 /** How the last failure of a dial begins if it contradicts a problem: a port answers again, or no longer does. */
 const CONTRADICTIONS: Partial<Record<RollcallErrorCode, RegExp>> = {

@@ -57,10 +57,9 @@ test.each([
 )
 
 test.each([
-  ['is killed', (b: SimNode) => b.crash(), 0],
-  ['leaves', (b: SimNode) => void b.close(), 0],
-  ['lives on', () => undefined, 1],
-])('two syncs that fail with a node that then %s cause a warning only if it lives', (_, end, count) =>
+  ['is up', () => undefined],
+  ['is down because its port refuses connections', (b: SimNode) => b.crash()],
+])('syncs that fail together cause no warning, but a later one does, with a node that %s', (_, change) =>
   simulate({ seed: 1 }, async (net) => {
     const [a, b] = (await cluster(2, { net })) as [SimNode, SimNode]
     const error = new RollcallError('ROLLCALL_SYNC_FAILED', 'the connection dropped')
@@ -68,14 +67,14 @@ test.each([
     warnOfProblems({ ...internalsOf(a.tracker), tracker: a.tracker }, (warning) => warnings.push(warning))
     const listener = a.tracker.listeners('problem').at(-1)!
     listener({ where: b.id, error })
+    await net.run(100)
     listener({ where: b.id, error })
-    end(b)
+    change(b)
     await net.run(2_000)
-    expect(warnings).toHaveLength(count)
-    if (count === 0) return
+    expect(warnings).toHaveLength(0)
     listener({ where: b.id, error })
     await net.run(2_000)
-    expect(warnings).toHaveLength(2)
+    expect(warnings).toHaveLength(1)
   }),
 )
 
