@@ -320,8 +320,10 @@ export class RegistrationHandle implements AsyncDisposable {
     if ((depth !== null && depth < 0) || !(#entry in this)) return '[RegistrationHandle]'
     const { name, version, address, state, reason } = this.instance
     const fields = Object.entries({ name, version, address, state, reason, active: this.active })
-    const shown = Object.fromEntries(fields.filter(([, value]) => value !== undefined))
-    return hidePasswords(`RegistrationHandle ${inspect(shown, options)}`)
+    const shown = fields
+      .filter(([, value]) => value !== undefined)
+      .map(([key, value]) => [key, typeof value === 'string' ? hidePasswords(value) : value])
+    return `RegistrationHandle ${inspect(Object.fromEntries(shown), options)}`
   }
 
   #checkActive(): void {

@@ -151,6 +151,14 @@ test('a registration prints what it is', async () => {
   mail.unregister()
   expect(inOneLine(inspect(mail))).toBe(printed.replace('true', 'false'))
   expect(inspect(new Proxy(mail, {}))).toContain('RegistrationHandle')
-  const address = 'http://ada:hunter2@127.0.0.1:81'
-  expect(inspect(registry.register({ name: 'Mail', version: '1.0.0', address }))).toContain('ada:***@')
+})
+
+test.each([
+  ['http://ada:hunter2@127.0.0.1:81', 'http://ada:***@127.0.0.1:81'],
+  ['http://ada:correct horse@127.0.0.1:81', 'http://ada:***@127.0.0.1:81'],
+  ['http://ada:123,a"b@127.0.0.1:81', 'http://ada:***@127.0.0.1:81'],
+  ['http://127.0.0.1:81/?token=abc', 'http://127.0.0.1:81/?token=***'],
+])('a registration prints the address %s without its password', async (address, shown) => {
+  const { registry } = await open()
+  expect(inspect(registry.register({ name: 'Mail', version: '1.0.0', address }))).toContain(`'${shown}',`)
 })
