@@ -37,7 +37,7 @@ export async function startServer(
   probes: Probes | undefined,
   { host, port }: { readonly host: string | undefined; readonly port: number },
 ): Promise<OwnServer> {
-  const server = createServer((request, response) => {
+  const server: Server = createServer((request, response) => {
     const { url = '' } = request
     const path =
       probes && PROBE_PATHS.find((each) => url.startsWith(each) && (url[each.length] ?? '?') === '?')
@@ -46,7 +46,7 @@ export async function startServer(
       return
     }
     const running = handler(request, response)
-    if (running !== undefined) handlers.add(response, running)
+    if (running !== undefined) handlers.add(server, response, running)
   })
   server.keepAliveTimeout = KEEP_ALIVE_MS
   // Before it listens, because another service may start in the same turn.
@@ -65,23 +65,25 @@ export async function startServer(
     const message = `The server cannot listen at port ${port} (${toError(cause).message}). ${cure}. 0 takes a free port`
     throw new RollcallError('ROLLCALL_START_FAILED', message, { cause })
   }
-  const participant = withHandlers(
-    new ServerCloser(server, { onResponseClose: (response) => handlers.responseClosed(response) }),
-    handlers,
-  )
+  const participant = participantOf(server, handlers)
   const remove = drain.add(participant)
   return { server, close: () => void participant.finish().then(remove) }
 }
 
-const withHandlers = (closer: ServerCloser, handlers: RunningHandlers): Participant => ({
-  begin(graceMs) {
-    closer.begin()
-    handlers.forgetOld(graceMs)
-  },
-  finish: () => closer.finish().then(() => handlers.whenEnded()),
-  cut: () => ({ handlers: handlers.cut(), ...closer.cut() }),
-  whenAnswered(graceMs) {
-    handlers.forgetOld(graceMs)
-    return Promise.all([closer.whenAnswered(), handlers.whenEnded()])
-  },
-})
+function participantOf(server: Server, handlers: RunningHandlers): Participant {
+  const closer = new ServerCloser(server, {
+    onResponseClose: (response) => handlers.responseClosed(response),
+  })
+  return {
+    begin(graceMs) {
+      closer.begin()
+      handlers.forgetOld(graceMs)
+    },
+    finish: () => closer.finish().then(() => handlers.whenEnded(server)),
+    cut: () => ({ handlers: handlers.cut(), ...closer.cut() }),
+    whenAnswered(graceMs) {
+      handlers.forgetOld(graceMs)
+      return Promise.all([closer.whenAnswered(), handlers.whenEnded(server)])
+    },
+  }
+}

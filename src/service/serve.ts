@@ -99,7 +99,7 @@ export async function serve<Metadata extends object>(
   }
   if (served === undefined) {
     // The code after this call could throw on the closed registry, and so cut the clean-up short.
-    if (lifecycle.isShutDown) await registry.stopRequests.finished
+    if (lifecycle.isShutDown) await lifecycle.handlers.excuseWaiter(registry.stopRequests.finished)
     // Not sooner, because another service may still drain on it.
     if (isLate && isGrpcServer(server)) server.tryShutdown(() => undefined)
     else if (isLate && isServer(server) && server.listening) server.close()

@@ -129,7 +129,7 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
   readonly #participant: Participant
   #table: RouteTable
   #drainingSince = Infinity
-  /** The longest request within the drain. An earlier one that ends in it is often a stream. */
+  /** The longest request that began in the drain, and has ended or is still waiting. Any other one is often a stream. */
   #longestMs = 0
   #closing: Promise<void> | undefined
 
@@ -159,7 +159,7 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
     this.#participant = {
       isLast: true,
       begin: () => void (this.#drainingSince = performance.now()),
-      needsMs: () => SPARE_FACTOR * this.#longestMs,
+      needsMs: () => this.#needsMs(),
       finish() {
         closer.begin()
         return closer.finish().then(() => ended)
@@ -195,6 +195,17 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  #needsMs(): number {
+    for (const running of this.#connections.values())
+      for (const forwarding of running) if (forwarding.isWaiting) this.#noteAge(forwarding)
+    return SPARE_FACTOR * this.#longestMs
+  }
+
+  #noteAge({ startedAt }: Forwarding): void {
+    if (startedAt >= this.#drainingSince)
+      this.#longestMs = Math.max(this.#longestMs, performance.now() - startedAt)
   }
 
   #accept(socket: Socket): void {
@@ -249,9 +260,9 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
     const { request, route, startedAt } = forwarding
     const { socket, method = '', url = '' } = request
     this.#connections.get(socket)?.delete(forwarding)
-    const ms = performance.now() - startedAt
-    if (startedAt >= this.#drainingSince) this.#longestMs = Math.max(this.#longestMs, ms)
+    this.#noteAge(forwarding)
     if (this.listenerCount('request') === 0) return
+    const ms = performance.now() - startedAt
     this.dispatch('request', {
       route: route?.name,
       service: route?.serviceName,

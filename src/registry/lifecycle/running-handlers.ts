@@ -1,4 +1,4 @@
-import type { ServerResponse } from 'node:http'
+import type { Server, ServerResponse } from 'node:http'
 import { AwaitMark, findWaiting } from '../../base/await-marks.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { waitAtMost } from '../../base/time/waits.ts'
@@ -8,6 +8,7 @@ const CHECK_MS = 20
 
 /** One call of a handler. It does not keep the handler's promise alive, nor a response that has closed. */
 interface Run {
+  readonly server: Server
   readonly mark: AwaitMark
   response: ServerResponse | undefined
   /** When its caller left without a response. */
@@ -29,9 +30,9 @@ export class RunningHandlers {
   }
 
   /** @param running - must not reject, and nothing else may await it */
-  add(response: ServerResponse, running: Promise<void>): void {
+  add(server: Server, response: ServerResponse, running: Promise<void>): void {
     const mark = new AwaitMark(running.then(() => this.#release(run)))
-    const run: Run = { mark, response, leftAt: Infinity, onEnd: [] }
+    const run: Run = { server, mark, response, leftAt: Infinity, onEnd: [] }
     this.#runs.add(run)
     this.#byResponse.set(response, [run, running])
   }
@@ -53,11 +54,10 @@ export class RunningHandlers {
     for (const run of this.#runs) if (run.leftAt < this.#clock.now() - graceMs) this.#release(run)
   }
 
-  /** Waits for those that run at this moment. */
-  whenEnded(): Promise<unknown> {
-    return Promise.all(
-      [...this.#runs].map(({ onEnd }) => new Promise<void>((resolve) => onEnd.push(resolve))),
-    )
+  /** Waits for those that run in a server at this moment. */
+  whenEnded(server: Server): Promise<unknown> {
+    const runs = [...this.#runs].filter((run) => run.server === server)
+    return Promise.all(runs.map(({ onEnd }) => new Promise<void>((resolve) => onEnd.push(resolve))))
   }
 
   /** Gives up on all. Returns the number of those without an open response, since their server counts the others. */

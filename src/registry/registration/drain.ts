@@ -159,11 +159,11 @@ export class Drain {
     this.#stopping.abort()
   }
 
-  /** Ends it at once. Servers that still accept stay as they are, and so do the last participants. Idempotent. */
+  /** Ends it at once. Servers that still accept stay as they are. The last participants keep their deadline. Idempotent. */
   end(): void {
     if (this.#phase === 'over') return
     this.#phase = 'over'
-    for (const cancel of this.#limits.values()) cancel()
+    this.#advance()
     for (const [participant, state] of this.#participants)
       if (state === 'finishing' && participant.isLast !== true && !this.#hasExpired) participant.cut()
     this.#bound.abort()
@@ -185,14 +185,28 @@ export class Drain {
   }
 
   #advance(): void {
+    if (this.#phase === 'over' && this.#unfinished().length === 0) this.#cancelLimits()
     if (this.#phase !== 'working' && this.#phase !== 'last') return
     this.#finishWhere(({ isLast }) => isLast !== true || this.#phase === 'last')
-    const open = [...this.#participants].filter(([, state]) => state !== 'finished')
-    if (open.some(([{ isLast }]) => isLast !== true)) return
+    const open = this.#unfinished()
+    if (open.some(({ isLast }) => isLast !== true)) return
     if (this.#hasUnseenCalls && !this.#hasUntilForCalls) return
     this.#phase = 'last'
     if (open.length === 0) this.end()
     else this.#finishWhere(() => true)
+  }
+
+  #cancelLimits(): void {
+    for (const cancel of this.#limits.values()) cancel()
+  }
+
+  /** After `end`, the deadline applies only to the last participants. */
+  readonly #hasDeadline = ({ isLast }: Participant): boolean => this.#phase !== 'over' || isLast === true
+
+  #unfinished(): Participant[] {
+    return [...this.#participants.keys()].filter(
+      (each) => this.#participants.get(each) !== 'finished' && this.#hasDeadline(each),
+    )
   }
 
   #finishWhere(isDue: (participant: Participant) => boolean | undefined): void {
@@ -209,10 +223,11 @@ export class Drain {
 
   #expire(graceMs: number): void {
     this.#hasExpired = true
+    this.#cancelLimits()
     if (this.#phase === 'settling') this.#bound.abort()
     this.stopAccepting()
-    this.#finishWhere(() => true)
-    const lost = [...this.#participants].flatMap(([each, state]) => (state === 'finished' ? [] : each.cut()))
+    this.#finishWhere(this.#hasDeadline)
+    const lost = this.#unfinished().map((each) => each.cut())
     this.#reports.drainCut(graceMs, lost)
     this.end()
   }

@@ -383,6 +383,15 @@ describe('a participant that is last', () => {
     expect(warnings).toEqual([expect.stringContaining('cuts 2 requests through the proxy')])
   })
 
+  test('keeps that deadline if close() ends the drain', async () => {
+    const { net, registry, warnings } = await withLast(60_000, true)
+    void registry.shutdown({ graceMs: 3_000 })
+    await net.run(2_000)
+    await net.settle(registry.close())
+    await net.until('the log says what was cut', 1_000, () => warnings.length > 0)
+    expect(warnings).toEqual([expect.stringMatching(/3000 ms.* cuts 2 requests through the proxy/)])
+  })
+
   test.each([
     [0, 9_000],
     [3_000, 7_000],

@@ -75,9 +75,11 @@ test('the deadline cuts each unfinished participant once, and reports only those
   await drain.untilAnswered(10_000)
 })
 
+const PROXY_ENDS = ['finish proxy at 9000', 'cut proxy at 10000']
+
 test.each([
-  [500, ['over at 500']],
-  [2_000, ['finish quick at 1000', 'finish slow at 1000', 'cut slow at 2000', 'over at 2000']],
+  [500, ['over at 500', ...PROXY_ENDS]],
+  [2_000, ['finish quick at 1000', 'finish slow at 1000', 'cut slow at 2000', 'over at 2000', ...PROXY_ENDS]],
   [
     9_500,
     [
@@ -86,21 +88,25 @@ test.each([
       'finish proxy at 9000',
       'cut slow at 9500',
       'over at 9500',
+      'cut proxy at 10000',
     ],
   ],
-])('an end at %i ms cuts only the servers that have stopped accepting', async (atMs, expected) => {
-  const { clock, drain, events, add, begin } = setUp()
-  add('quick', 100)
-  add('slow', 60_000)
-  add('proxy', 60_000, { isLast: true })
-  begin()
-  await clock.advance(atMs)
-  drain.end()
-  drain.end()
-  drain.limit({ graceMs: 100, settleMs: 0 })
-  await clock.advance(100_000)
-  expect(events).toEqual(expected)
-})
+])(
+  'an end at %i ms cuts only the servers that have stopped accepting, and a proxy keeps its deadline',
+  async (atMs, expected) => {
+    const { clock, drain, events, add, begin } = setUp()
+    add('quick', 100)
+    add('slow', 60_000)
+    add('proxy', 60_000, { isLast: true })
+    begin()
+    await clock.advance(atMs)
+    drain.end()
+    drain.end()
+    drain.limit({ graceMs: 100, settleMs: 0 })
+    await clock.advance(100_000)
+    expect(events).toEqual(expected)
+  },
+)
 
 test.each([
   [3_000, 3_000],
@@ -132,4 +138,16 @@ test('a deadline within settleMs aborts stopping too', async () => {
   begin({ graceMs: 500, settleMs: 1_000 })
   await clock.advance(600)
   expect(drain.stopping.aborted).toBe(true)
+})
+
+test('after an end, the deadline goes with the last proxy', async () => {
+  const { clock, drain, drainCut, add, begin } = setUp()
+  add('slow', 60_000)
+  const remove = add('proxy', 60_000, { isLast: true })
+  begin()
+  await clock.advance(500)
+  drain.end()
+  remove()
+  await clock.advance(100_000)
+  expect(drainCut).not.toHaveBeenCalled()
 })

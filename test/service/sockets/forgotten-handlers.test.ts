@@ -18,3 +18,22 @@ test('a handler whose promise nothing can settle is freed, and does not hold up 
     clearInterval(collecting)`)
   expect(result).toEqual({ end: 0, lines: [] })
 })
+
+test('a server whose registration has ended is freed, although a handler of another one still runs', async () => {
+  const result = await runProgram(`
+    import { setTimeout as sleep } from 'node:timers/promises'
+    import { serve, startRegistry } from 'rollcall/service'
+    const registry = await startRegistry({ console: false, env: false, settleMs: 0 })
+    let finish
+    const work = new Promise((resolve) => (finish = resolve))
+    const { instance } = await serve(registry, { name: 'A', version: '1.0.0' }, (_, response) => (response.end(), work))
+    await (await fetch('http://' + instance.address)).text()
+    const seen = await serve(registry, { name: 'B', version: '1.0.0' }, () => {}).then((registration) => {
+      registration.unregister()
+      return new WeakRef(registration.server)
+    })
+    while (seen.deref() !== undefined) await sleep(50).then(gc)
+    finish()
+    await registry.shutdown()`)
+  expect(result).toEqual({ end: 0, lines: [] })
+})

@@ -276,6 +276,17 @@ describe('a handler of serve', () => {
     await stopped.promise
   })
 
+  test('that awaits another serve during the stop does not hold it up', async () => {
+    const ready = deferred<boolean>()
+    const { registry, port, warnings } = await offer(async (_, response) => {
+      response.end()
+      void registry.shutdown(QUICK)
+      ready.resolve((await serve(registry, { ...BILLING, name: 'Mail' }, ignore)).ready)
+    })
+    await text(await ask(port))
+    expect([await ready.promise, warnings]).toEqual([false, []])
+  })
+
   test('that begins the stop without awaiting it is work like any other', async () => {
     const work = deferred()
     const { registry, port, server } = await offer(async (_, response) => {
@@ -382,6 +393,22 @@ describe('a proxy', () => {
     await registry.shutdown({ graceMs: 4_000 })
     clearInterval(calling)
     expect(warnings).toEqual([])
+  })
+
+  test('stops accepting at half of graceMs if a request of the drain is still waiting for its answer', async () => {
+    const answer = deferred()
+    const { registry, port, warnings } = await proxyTo(
+      (_, response) => void answer.promise.then(() => response.end('paid')),
+    )
+    const { swept } = await untilSwept(port)
+    const until = vi.fn(async () => {
+      void swept.then(() => answer.resolve())
+      const response = await ask(port)
+      return [await text(response), performance.now() - startedAt < 3_600]
+    })
+    const startedAt = performance.now()
+    await registry.shutdown({ settleMs: 0, graceMs: 4_000, until })
+    expect([until.mock.settledResults[0]?.value, warnings]).toEqual([['paid', true], []])
   })
 
   test.each([
