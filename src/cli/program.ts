@@ -28,6 +28,8 @@ export function buildProgram(actions: CommandActions): Command {
     .helpOption('-h, --help', 'show this text')
     // A command can have a flag of the same name as the program.
     .enablePositionalOptions()
+    // Otherwise, after a misplaced flag or a misspelt command, the `--version` of a lever would print ours and exit with 0.
+    .passThroughOptions()
     .exitOverride()
     .configureHelp({ formatHelp })
   program.option('--exit-codes', 'list the exit codes').on('option:exit-codes', () => {

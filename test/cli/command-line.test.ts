@@ -82,6 +82,8 @@ describe('an invalid command line gives exit code 2 and one line with the reason
     [[], 'no command'],
     [['konsole'], "unknown command 'konsole' (Did you mean console?)"],
     [['--hepl'], "unknown option '--hepl' (Did you mean --help?)"],
+    [['--socket', 'a', 'lever', 'out-of-service', 'Billing', '--version', '1.1.0'], 'unknown option'],
+    [['levr', 'out-of-service', 'Billing', '--version', '1.1.0'], "unknown command 'levr'"],
     [['console', 'a', 'b'], 'too many arguments'],
     [['nodes', 'a'], 'too many arguments'],
     [['lookup'], "missing required argument 'name'"],
