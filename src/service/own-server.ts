@@ -2,10 +2,11 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo, Server as AnyServer } from 'node:net'
 import { RollcallError, toError } from '../base/errors.ts'
-import type { Participant } from '../base/stop/participant.ts'
+import { describeLost, type Lost, type Participant } from '../base/stop/participant.ts'
 import { KEEP_ALIVE_MS, ServerCloser } from '../base/stop/server-closer.ts'
-import type { Lifecycle } from '../registry/lifecycle/lifecycle.ts'
 import type { RunningHandlers } from '../registry/lifecycle/running-handlers.ts'
+import type { Registry } from '../registry/registry.ts'
+import { warn } from '../tracker/log/logger.ts'
 import type { GuardedHandler } from './guarded-handler.ts'
 
 export const PROBE_PATHS = ['/healthz', '/readyz'] as const
@@ -31,12 +32,13 @@ export function noteService(server: AnyServer, name: string): void {
 
 /** Starts an HTTP server, for whose requests and handlers a stop waits. Without `host`, it listens on all interfaces. Rejects with `ROLLCALL_START_FAILED`. */
 export async function startServer(
-  { drain, handlers }: Lifecycle,
+  { lifecycle, tracker }: Registry,
   service: string,
   handler: GuardedHandler,
   probes: Probes | undefined,
   { host, port }: { readonly host: string | undefined; readonly port: number },
 ): Promise<OwnServer> {
+  const { drain, handlers } = lifecycle
   const server: Server = createServer((request, response) => {
     const { url = '' } = request
     const path =
@@ -65,15 +67,24 @@ export async function startServer(
     const message = `The server cannot listen at port ${port} (${toError(cause).message}). ${cure}. 0 takes a free port`
     throw new RollcallError('ROLLCALL_START_FAILED', message, { cause })
   }
-  const participant = participantOf(server, handlers)
-  const remove = drain.add(participant)
-  return { server, close: () => void participant.finish().then(remove) }
-}
-
-function participantOf(server: Server, handlers: RunningHandlers): Participant {
   const closer = new ServerCloser(server, {
     onResponseClose: (response) => handlers.responseClosed(response),
   })
+  const participant = withHandlers(server, closer, handlers)
+  const remove = drain.add(participant)
+  const close = (): void => {
+    const ms = lifecycle.patienceMs
+    const who = `the server of ${JSON.stringify(service)}`
+    const onCut = (lost: Lost): void =>
+      warn(tracker, `graceMs (${ms} ms) has passed, so ${who} cuts ${describeLost([lost])}`)
+    // Otherwise a caller that has stopped reading would keep the process running for ever.
+    closer.limitSending({ ms, onCut })
+    void participant.finish().then(remove)
+  }
+  return { server, close }
+}
+
+function withHandlers(server: Server, closer: ServerCloser, handlers: RunningHandlers): Participant {
   return {
     begin(graceMs) {
       closer.begin()

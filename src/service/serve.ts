@@ -68,7 +68,7 @@ export async function serve<Metadata extends object>(
   const logError = (line: string): void => warn(registry.tracker, line, 'error')
   const { server, close: closeServer } = isOwn
     ? await startServer(
-        registry.lifecycle,
+        registry,
         service.name,
         guardedHandler(handler, service.name, logError),
         probeRoutes ? probes : undefined,

@@ -25,6 +25,13 @@ interface Connection {
   readonly responses: Set<ServerResponse>
   /** Its `bytesRead` when its last request and response had ended. It is idle for as long as that stays. */
   idleAtBytes?: number
+  /** When the closing server first saw it with a response that had ended, but was not sent yet. */
+  sendingSince?: number
+}
+
+interface SendLimit {
+  readonly ms: number
+  readonly onCut: (lost: Lost) => void
 }
 
 interface CloserListeners {
@@ -51,6 +58,7 @@ export class ServerCloser implements Participant {
   readonly #listeners: CloserListeners
   readonly #closed = outsideRequests(() => deferred())
   #phase: 'open' | 'draining' | 'closing' | 'closed' = 'open'
+  #sendLimit: SendLimit | undefined
   #sweeper: ReturnType<typeof setInterval> | undefined
 
   /** The server must listen already. */
@@ -89,6 +97,11 @@ export class ServerCloser implements Participant {
     // After a stall, timers fire before Node has read what has arrived. An immediate runs after that.
     if (this.#isHttp) this.#sweeper = setInterval(() => setImmediate(this.#sweep), SWEEP_MS).unref()
     return this.closed
+  }
+
+  /** For a `finish` without a deadline: cuts a response that is still being sent so long after its `end()`. */
+  limitSending(limit: SendLimit): void {
+    this.#sendLimit = limit
   }
 
   cut(): Lost {
@@ -150,10 +163,23 @@ export class ServerCloser implements Participant {
       if (isUnused || (isSending && responses.size === 0 && socket.bytesRead === idleAtBytes))
         socket.destroy()
     }
+    if (this.#sendLimit !== undefined) this.#cutUnsent(this.#sendLimit)
+  }
+
+  #cutUnsent({ ms, onCut }: SendLimit): void {
+    const now = performance.now()
+    let unread = 0
+    for (const [socket, connection] of this.#connections) {
+      if (socket.destroyed || ![...connection.responses].some(isBeingSent)) continue
+      if (now - (connection.sendingSince ??= now) < ms) continue
+      socket.destroy()
+      unread++
+    }
+    if (unread > 0) onCut({ unread })
   }
 
   #isSending(): boolean {
-    return this.#responses().some(({ writableEnded, writableFinished }) => writableEnded && !writableFinished)
+    return this.#responses().some(isBeingSent)
   }
 
   #responses(): ServerResponse[] {
@@ -217,6 +243,9 @@ export class ServerCloser implements Participant {
     this.#closed.resolve()
   }
 }
+
+const isBeingSent = ({ writableEnded, writableFinished }: ServerResponse): boolean =>
+  writableEnded && !writableFinished
 
 function askToClose(response: ServerResponse): void {
   if (!response.headersSent) response.setHeader('Connection', 'close')

@@ -83,6 +83,11 @@ export class Lifecycle {
     return !this.isClosed || (this.#state !== 'draining' && this.#callHolds.size > 0)
   }
 
+  /** The longest `graceMs` so far, and at least the default. */
+  get patienceMs(): number {
+    return this.#patienceMs
+  }
+
   /** Resolves in the state `ended`. */
   get ended(): Promise<void> {
     return this.#ended.promise

@@ -32,7 +32,9 @@ test('a server whose registration has ended is freed, although a handler of anot
       registration.unregister()
       return new WeakRef(registration.server)
     })
-    while (seen.deref() !== undefined) await sleep(50).then(gc)
+    // In a function of its own, because the frame of this one would keep the result alive.
+    const isAlive = () => seen.deref() !== undefined
+    while (isAlive()) await sleep(50).then(() => gc())
     finish()
     await registry.shutdown()`)
   expect(result).toEqual({ end: 0, lines: [] })
