@@ -45,7 +45,7 @@ test.each([
 test('two registries both finish their drain', async () => {
   const result = await run(`
     const first = await stopOn(['SIGTERM'])
-    await stopOn(['SIGTERM'], () => first.done)
+    await stopOn(['SIGTERM'], () => first.done.then(() => sleep(200)))
     raise()`)
   expect(result).toEqual({ end: 'SIGTERM', lines: ['drained', 'drained'] })
 })
@@ -99,6 +99,15 @@ test.each([
   expect(lines).toEqual(warnings.map((warning) => expect.stringMatching(warning) as string))
 })
 
+test('an exit during the drain is not blamed on a handler if there is none', async () => {
+  const result = await run(`
+    process.on('warning', ({ code }) => console.log(code))
+    const { registry } = await stopOn(['SIGTERM'], () => process.exit(7))
+    registry.register({ name: 'Orders', version: '1.0.0', address: '127.0.0.1:1' })
+    raise()`)
+  expect(result).toEqual({ end: 7, lines: [] })
+})
+
 test('the drain leaves in the turn of the signal', async () => {
   await using caller = await createRegistry({ cluster: CLUSTER })
   const changed = once(caller, 'service_changed')
@@ -143,6 +152,37 @@ test('a hook of signal-exit that takes over can raise the signal later', async (
 test('a listener of exit that exits by itself does not turn a clean stop into a failure', async () => {
   const result = await run(`process.on('exit', () => process.exit()); await stopOn(['SIGTERM']); raise()`)
   expect(result).toEqual({ end: 0, lines: ['drained'] })
+})
+
+test('a listener of exit that exits by itself does not turn a cut stop into a success', async () => {
+  const result = await run(`
+    process.on('exit', () => process.exit())
+    await stopOn(['SIGINT'], never, 1e6)
+    setInterval(() => raise('SIGINT'), 100)`)
+  expect(result).toEqual({ end: 130, lines: [] })
+})
+
+test('a handler that was added with once still decides after another signal', async () => {
+  const result = await run(`
+    process.once('SIGTERM', () => raise('SIGINT'))
+    const { done } = await stopOn(['SIGTERM', 'SIGINT'], () => sleep(300))
+    raise()
+    await done
+    await sleep(50)
+    process.exit(7)`)
+  expect(result).toEqual({ end: 7, lines: ['drained'] })
+})
+
+test('a handler still decides beside a registry that waits for another signal', async () => {
+  const result = await run(`
+    process.on('SIGTERM', () => {})
+    await stopOn(['SIGINT'])
+    const { done } = await stopOn(['SIGTERM'])
+    raise()
+    await done
+    await sleep(50)
+    process.exit(7)`)
+  expect(result).toEqual({ end: 7, lines: ['drained'] })
 })
 
 test('a later signal ends a process with two registries and both versions of signal-exit', async () => {
