@@ -175,14 +175,14 @@ test('a handler that was added with once still decides after another signal', as
 
 test('a handler still decides beside a registry that waits for another signal', async () => {
   const result = await run(`
-    process.on('SIGTERM', () => {})
+    process.on('SIGTERM', () => console.log('handler'))
     await stopOn(['SIGINT'])
     const { done } = await stopOn(['SIGTERM'])
     raise()
     await done
     await sleep(50)
     process.exit(7)`)
-  expect(result).toEqual({ end: 7, lines: ['drained'] })
+  expect(result).toEqual({ end: 7, lines: ['handler', 'drained'] })
 })
 
 test('a later signal ends a process with two registries and both versions of signal-exit', async () => {
