@@ -185,6 +185,23 @@ test('a handler still decides beside a registry that waits for another signal', 
   expect(result).toEqual({ end: 7, lines: ['handler', 'drained'] })
 })
 
+test('a later call cannot give the stop of a signal more time', async () => {
+  const result = await run(`
+    const { registry } = await stopOn(['SIGTERM'], () => registry.shutdown({ graceMs: 1e7 }), 300)
+    raise()`)
+  expect(result.end).toBe('SIGTERM')
+})
+
+test('an after that the code after the shutdown adds runs to its end', async () => {
+  const result = await run(`
+    const { registry, done } = await stopOn(['SIGTERM'])
+    raise()
+    await done
+    for (let tick = 0; tick < 50; tick++) await null
+    void registry.shutdown({ after: () => sleep(100).then(() => console.log('after')) })`)
+  expect(result).toEqual({ end: 'SIGTERM', lines: ['drained', 'after'] })
+})
+
 test('a later signal ends a process with two registries and both versions of signal-exit', async () => {
   const result = await run(`;${SIGNAL_EXIT[3]} ${SIGNAL_EXIT[4]}
     await stopOn(['SIGINT'], never, 1e6)

@@ -175,6 +175,16 @@ test('a handler of the message of pm2 can give the drain more time', async () =>
   expect(result).toEqual({ end: 0, lines: ['false'] })
 })
 
+test('the message of pm2 does not shorten a stop that has begun', async () => {
+  const result = await run(`
+    process.env.pm_id = '0'
+    const registry = await startRegistry({ console: false, graceMs: 50, settleMs: 0 })
+    const until = () => new Promise((resolve) => setTimeout(resolve, 300))
+    void registry.shutdown({ graceMs: 60_000, until: () => until().then(() => console.log(String(registry.closed))) })
+    process.emit('message', 'shutdown')`)
+  expect(result).toEqual({ end: 0, lines: ['false'] })
+})
+
 test('a shutdown without times has a settleMs of startRegistry that is as long as graceMs', async () => {
   const result = await run(`
     const registry = await startRegistry({ console: false, graceMs: 1_500, settleMs: 1_500 })
