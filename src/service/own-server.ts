@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo, Server as AnyServer } from 'node:net'
 import { RollcallError, toError } from '../base/errors.ts'
-import { describeLost, type Lost, type Participant } from '../base/stop/participant.ts'
+import { describeLost, type Participant } from '../base/stop/participant.ts'
 import { KEEP_ALIVE_MS, ServerCloser } from '../base/stop/server-closer.ts'
 import type { RunningHandlers } from '../registry/lifecycle/running-handlers.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -69,19 +69,16 @@ export async function startServer(
   }
   const closer = new ServerCloser(server, {
     onResponseClose: (response) => handlers.responseClosed(response),
+    // Otherwise a caller that has stopped reading would keep the process running for ever.
+    sendMs: () => (lifecycle.isClosed ? lifecycle.patienceMs : undefined),
+    onCut(lost, ms) {
+      const who = `the server of ${JSON.stringify(service)}`
+      warn(tracker, `graceMs (${ms} ms) has passed, so ${who} cuts ${describeLost([lost])}`)
+    },
   })
   const participant = withHandlers(server, closer, handlers)
   const remove = drain.add(participant)
-  const close = (): void => {
-    const ms = lifecycle.patienceMs
-    const who = `the server of ${JSON.stringify(service)}`
-    const onCut = (lost: Lost): void =>
-      warn(tracker, `graceMs (${ms} ms) has passed, so ${who} cuts ${describeLost([lost])}`)
-    // Otherwise a caller that has stopped reading would keep the process running for ever.
-    closer.limitSending({ ms, onCut })
-    void participant.finish().then(remove)
-  }
-  return { server, close }
+  return { server, close: () => void participant.finish().then(remove) }
 }
 
 function withHandlers(server: Server, closer: ServerCloser, handlers: RunningHandlers): Participant {

@@ -25,19 +25,18 @@ interface Connection {
   readonly responses: Set<ServerResponse>
   /** Its `bytesRead` when its last request and response had ended. It is idle for as long as that stays. */
   idleAtBytes?: number
-  /** When the closing server first saw it with a response that had ended, but was not sent yet. */
+  /** When `sendMs` began to count for it. */
   sendingSince?: number
 }
 
-interface SendLimit {
-  readonly ms: number
-  readonly onCut: (lost: Lost) => void
-}
-
-interface CloserListeners {
+interface CloserHooks {
   readonly onClose?: () => void
   /** Saves a second listener on each response, where Node warns of the eleventh. */
   readonly onResponseClose?: (response: ServerResponse) => void
+  /** For a `finish` without a deadline: how long an ended response may take to be sent. Undefined while there is no limit. */
+  readonly sendMs?: () => number | undefined
+  /** That time has passed. */
+  readonly onCut?: (lost: Lost, sendMs: number) => void
 }
 
 /**
@@ -55,15 +54,14 @@ export class ServerCloser implements Participant {
   readonly #connections = new Map<Socket, Connection>()
   readonly #sessions = new Set<ServerHttp2Session>()
   readonly #streams = new Set<ServerHttp2Stream>()
-  readonly #listeners: CloserListeners
+  readonly #hooks: CloserHooks
   readonly #closed = outsideRequests(() => deferred())
   #phase: 'open' | 'draining' | 'closing' | 'closed' = 'open'
-  #sendLimit: SendLimit | undefined
   #sweeper: ReturnType<typeof setInterval> | undefined
 
   /** The server must listen already. */
-  constructor(server: Server, listeners: CloserListeners = {}) {
-    this.#listeners = listeners
+  constructor(server: Server, hooks: CloserHooks = {}) {
+    this.#hooks = hooks
     this.#server = server
     const isHttp1 = 'closeIdleConnections' in server
     this.#isHttp = isHttp1 || 'updateSettings' in server
@@ -97,11 +95,6 @@ export class ServerCloser implements Participant {
     // After a stall, timers fire before Node has read what has arrived. An immediate runs after that.
     if (this.#isHttp) this.#sweeper = setInterval(() => setImmediate(this.#sweep), SWEEP_MS).unref()
     return this.closed
-  }
-
-  /** For a `finish` without a deadline: cuts a response that is still being sent so long after its `end()`. */
-  limitSending(limit: SendLimit): void {
-    this.#sendLimit = limit
   }
 
   cut(): Lost {
@@ -163,10 +156,11 @@ export class ServerCloser implements Participant {
       if (isUnused || (isSending && responses.size === 0 && socket.bytesRead === idleAtBytes))
         socket.destroy()
     }
-    if (this.#sendLimit !== undefined) this.#cutUnsent(this.#sendLimit)
+    const sendMs = this.#hooks.sendMs?.()
+    if (sendMs !== undefined) this.#cutUnsent(sendMs)
   }
 
-  #cutUnsent({ ms, onCut }: SendLimit): void {
+  #cutUnsent(ms: number): void {
     const now = performance.now()
     let unread = 0
     for (const [socket, connection] of this.#connections) {
@@ -175,7 +169,7 @@ export class ServerCloser implements Participant {
       socket.destroy()
       unread++
     }
-    if (unread > 0) onCut({ unread })
+    if (unread > 0) this.#hooks.onCut?.({ unread }, ms)
   }
 
   #isSending(): boolean {
@@ -194,7 +188,7 @@ export class ServerCloser implements Participant {
       socket.on('close', () => {
         this.#connections.delete(socket)
         // On Node 20, a response that waits behind an earlier one gets no event.
-        for (const response of responses) this.#listeners.onResponseClose?.(response)
+        for (const response of responses) this.#hooks.onResponseClose?.(response)
       })
     }
     return connection
@@ -212,7 +206,7 @@ export class ServerCloser implements Participant {
     response.on('close', () => {
       connection.responses.delete(response)
       if (response.req.complete) connection.idleAtBytes = socket.bytesRead
-      this.#listeners.onResponseClose?.(response)
+      this.#hooks.onResponseClose?.(response)
     })
   }
 
@@ -239,7 +233,7 @@ export class ServerCloser implements Participant {
   readonly #onClose = (): void => {
     this.#phase = 'closed'
     this.detach()
-    this.#listeners.onClose?.()
+    this.#hooks.onClose?.()
     this.#closed.resolve()
   }
 }
