@@ -151,3 +151,12 @@ test('after an end, the deadline goes with the last proxy', async () => {
   await clock.advance(100_000)
   expect(drainCut).not.toHaveBeenCalled()
 })
+
+test('a later deadline of another caller does not cut a proxy again', async () => {
+  const { clock, drain, drainCut, add, begin } = setUp()
+  add('proxy', 60_000, { isLast: true })
+  drain.limit({ graceMs: 20_000, settleMs: 1_000 })
+  begin()
+  await clock.advance(100_000)
+  expect(drainCut.mock.calls).toEqual([[10_000, [{ requests: 1 }]]])
+})

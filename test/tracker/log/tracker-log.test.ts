@@ -66,6 +66,7 @@ test.each([
     const warnings: unknown[] = []
     warnOfProblems({ ...internalsOf(a.tracker), tracker: a.tracker }, (warning) => warnings.push(warning))
     const listener = a.tracker.listeners('problem').at(-1)!
+    await net.run(5_000)
     listener({ where: b.id, error })
     await net.run(100)
     listener({ where: b.id, error })
