@@ -81,7 +81,7 @@ const real = (
     name,
     include,
     exclude: ['**/node_modules/**', ...exclude],
-    setupFiles: ['test/support/child-node.setup.ts'],
+    setupFiles: ['test/support/own-dispatcher.setup.ts'],
     isolate: false,
     execArgv: YOUNG_OBJECTS,
     ...workers,
@@ -115,7 +115,7 @@ const real = (
  * - `package`, `released`: import rules and the contents of the package, and the guards of what is released
  * - `install`, `embedding`: the packed package as users install it, and under real tools. Each has its own configuration
  * - `hostile`, `fuzz`: members that lie, and messages that are changed at random
- * - `soak`, `smoke`: a long run with random faults, and a short run on every version of Node
+ * - `soak`, `smoke`: a long run with random faults, and a short run of both versions of libp2p
  * - `windows`: the set-up of Wine, and the session of the README without a shell
  * - `libp2p3`: libp2p 3, which the tests use next to the libp2p 2 of rollcall itself
  * - `support`: shared helpers, and the set-up of Vitest
@@ -123,8 +123,8 @@ const real = (
 export default defineConfig(({ mode }) => {
   // Only the first call has the mode of the command line. Vitest calls this again for each project.
   process.env['ROLLCALL_TEST_EFFORT'] ??= mode === 'full' ? 'full' : 'quick'
-  // Node 24 runs the source as it is, which needs less CPU. `--changed` needs the module graph of Vite.
-  const isNative = !process.argv.includes('--changed') && parseInt(process.versions.node) >= 24
+  // Node runs the source as it is, which needs less CPU. `--changed` needs the module graph of Vite.
+  const isNative = !process.argv.includes('--changed')
   return {
     test: {
       // Only ends a test that hangs. A test that must be fast measures that itself.

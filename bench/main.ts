@@ -42,7 +42,7 @@ const BUNDLED: Readonly<Record<string, readonly string[]>> = {
     '--max-old-space-size=12000',
     '--max-semi-space-size=256',
     // Otherwise the buffers of syncs start one collection of the whole heap after the other.
-    ...(parseInt(process.versions.node) >= 24 ? ['--external-memory-accounted-in-global-limit'] : []),
+    '--external-memory-accounted-in-global-limit',
   ],
 }
 
@@ -65,10 +65,7 @@ for (const { name, parts } of runs) {
   console.log(`\n== ${name}`)
   const file = new URL(`${name}.ts`, import.meta.url)
   const flags = BUNDLED[name]
-  const script =
-    flags === undefined
-      ? ['--import', 'tsx', fileURLToPath(file)]
-      : [...flags, fileURLToPath(await bundled(file))]
+  const script = flags === undefined ? [fileURLToPath(file)] : [...flags, fileURLToPath(await bundled(file))]
   const start = (env = {}): Promise<number | null> => run([...script, ...parts], env)
   const code = await (isRecorded ? record([name, ...parts], start) : start())
   if (code !== 0) {

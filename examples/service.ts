@@ -6,8 +6,8 @@ import { createRegistry, Monitor } from 'rollcall'
 
 // An HTTP service that registers itself in a cluster and calls another service by name.
 //
-//   tsx examples/service.ts Billing                              prints the address for other nodes to join
-//   tsx examples/service.ts Orders Billing /ip4/127.0.0.1/tcp/…  joins at this address and calls Billing
+//   node examples/service.ts Billing                              prints the address for other nodes to join
+//   node examples/service.ts Orders Billing /ip4/127.0.0.1/tcp/…  joins at this address and calls Billing
 
 const [serviceName = 'Billing', dependency, ...join] = process.argv.slice(2)
 

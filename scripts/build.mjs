@@ -49,7 +49,7 @@ const optionalPackages = (format) => ({
   },
 })
 
-const shared = { platform: 'node', transform: { target: 'node20.19' } }
+const shared = { platform: 'node', transform: { target: 'node26' } }
 const comments = { legal: true, annotation: true, jsdoc: false }
 
 /** The inlined packages, in the format CycloneDX. */
@@ -116,7 +116,7 @@ async function buildCommonJs() {
 
 /** Without the check of `npm run lint:types`, which would double the time of this step in every install. */
 async function buildTypes() {
-  const tsc = locate('typescript/bin/tsc')
+  const tsc = resolve(dirname(locate('@typescript/native/package.json')), 'bin/tsc')
   execFileSync(process.execPath, [tsc, '--project', 'tsconfig.build.json', '--noCheck'], { stdio: 'inherit' })
   for (const [name, source] of entries) {
     const types = posix.relative(dirname(name), `cjs/${source}.js`)

@@ -1,4 +1,4 @@
-// Makes small mistakes in the source with Stryker, and lists those that no test notices. Needs Node 22.
+// Makes small mistakes in the source with Stryker, and lists those that no test notices.
 //
 //   npm run mutate -- src/core/life src/core/capacity.ts:48-72 test/core/life test/core/capacity.test.ts
 //
@@ -8,7 +8,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { posix } from 'node:path'
 
-const VERSION = '10.1.1'
+const VERSION = '10.3.0'
 const HOME = `.stryker/${VERSION}`
 const STRYKER = `${HOME}/node_modules/@stryker-mutator/core/bin/stryker.js`
 

@@ -6,7 +6,6 @@ import { ownParts } from '../../src/transports/libp2p/origin/own-origin.ts'
 import type { NodeLike, PubsubLike } from '../../src/transports/libp2p/stack/libp2p-node.ts'
 import { topicOf } from '../../src/transports/libp2p/protocols.ts'
 import { resolveMeshOptions, resolveNodeOptions } from '../../src/transports/libp2p/options.ts'
-import { providePromiseWithResolvers } from '../../src/transports/libp2p/stack/polyfill.ts'
 import { serve } from '../../test/processes/child-protocol.ts'
 import { collectGarbage } from '../services.ts'
 
@@ -25,7 +24,6 @@ const pubsubOf = ({ services }: NodeLike): PubsubLike => (services as { pubsub: 
 
 const commands = {
   async open() {
-    providePromiseWithResolvers()
     const options = resolveNodeOptions({})
     const settings = await defaultNodeSettings(options, mesh, ownParts(options))
     node = await createLibp2p(settings)

@@ -27,7 +27,7 @@ export function createRelay<Message>(
 ): Relay<Message> {
   const { id } = registry.tracker
   const keys = generateKeyPairSync('ed25519')
-  const publicKey = keys.publicKey.export({ type: 'spki', format: 'pem' }).toString()
+  const publicKey = keys.publicKey.export({ type: 'spki', format: 'pem' })
   const service = { name: 'Chat', version: '1.0.0', metadata: { publicKey } }
   // One connection to each server keeps the messages in order. A server that drains may still have users.
   const call = createClient(registry, service, {

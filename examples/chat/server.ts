@@ -10,7 +10,7 @@ import { createRelay, RELAY_PATH } from './relay.ts'
 // the room and to each other. Restart the servers in turn: the pages move to the other one, and nobody sees a user leave.
 //
 //   export ROLLCALL_LISTEN=127.0.0.1:7400-7407 ROLLCALL_JOIN=127.0.0.1:7400-7407
-//   npx tsx examples/chat/server.ts
+//   node examples/chat/server.ts
 //   npx rollcall proxy --port 8080 --routes examples/chat/routes.json
 
 const ROOM = 'room:lobby'

@@ -20,7 +20,7 @@ const registry = await startRegistry({
   signals: false,
 })
 // A message and not SIGTERM, because on Windows that signal kills a process at once.
-process.once('message', () => void registry.shutdown().then(() => process.disconnect()))
+process.once('message', () => void registry.shutdown().then(() => process.disconnect?.()))
 
 await Promise.all(
   services.map((service) =>

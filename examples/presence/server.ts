@@ -75,7 +75,7 @@ await Promise.race(['SIGINT', 'SIGTERM', 'disconnect'].map((event) => once(proce
 server.close().closeAllConnections()
 for (const socket of sockets.clients) socket.terminate()
 await tracker.close()
-if (process.connected) process.disconnect()
+if (process.connected) process.disconnect?.()
 
 /** An invalid name or a limit of the node must end only one connection, and not the server. */
 function orClose(socket: WebSocket, work: () => void): void {

@@ -3,8 +3,8 @@ import { createClient, startRegistry } from 'rollcall/service'
 
 // A worker that offers nothing. At SIGTERM or Ctrl-C, it takes no new job, and finishes the one that it has.
 //
-//   ROLLCALL_LISTEN=127.0.0.1:7400 npx tsx examples/queue/queue.ts
-//   ROLLCALL_JOIN=127.0.0.1:7400 npx tsx examples/queue/worker.ts
+//   ROLLCALL_LISTEN=127.0.0.1:7400 node examples/queue/queue.ts
+//   ROLLCALL_JOIN=127.0.0.1:7400 node examples/queue/worker.ts
 
 // `graceMs` must be longer than the longest job.
 const registry = await startRegistry({ graceMs: 20_000, settleMs: 0, until: () => consumer })

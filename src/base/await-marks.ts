@@ -1,6 +1,6 @@
 // Tells which promise is waiting for the async function that runs at this moment. V8's async stack traces list the functions
-// that await it, directly or through others. They cost nothing until one is taken. An `AsyncLocalStorage` could tell the same,
-// but before Node 24 it makes all promises of the process several times slower.
+// that await it, directly or through others. They cost nothing until one is taken. An `AsyncLocalStorage` would tell
+// only who has started the function, and that caller may go on with other work instead of waiting.
 //
 // A trace ends at a callback, at a promise that is awaited twice, and in code that was compiled to generators. So a waiter can be missed, but none is made up.
 

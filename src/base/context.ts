@@ -1,7 +1,6 @@
-import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
+import { AsyncResource } from 'node:async_hooks'
 
-// Timers and sockets inherit the stores of `AsyncLocalStorage`, such as the user and the span of a request. Before
-// Node 24, so does each promise.
+// Timers and sockets inherit the stores of `AsyncLocalStorage`, such as the user and the span of a request.
 
 /** The stores of one moment. */
 export type Context = Pick<AsyncResource, 'runInAsyncScope'>
@@ -18,22 +17,4 @@ export const outsideRequests = <Result>(work: () => Result): Result => outside.r
 export function inThisContext<Value>(listener: (value: Value) => void): (value: Value) => void {
   const context = currentContext()
   return (value) => context.runInAsyncScope(listener, undefined, value)
-}
-
-/** Tells which piece of work has started the present code, also through timers and promises. */
-export class Scope<Work> {
-  readonly #storage = new AsyncLocalStorage<Work>()
-
-  get current(): Work | undefined {
-    return this.#storage.getStore()
-  }
-
-  run<Result>(work: Work, start: () => Result): Result {
-    return this.#storage.run(work, start)
-  }
-
-  /** Call it when the work has finished, because a storage in use slows all promises before Node 24. */
-  end(): void {
-    this.#storage.disable()
-  }
 }

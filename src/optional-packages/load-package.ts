@@ -1,19 +1,17 @@
 import { RollcallError } from '../base/errors.ts'
 
-/** The result of `require`. `version` is that of the installed package, if the loader has read it. */
-export type Attempt =
-  | { readonly module: unknown }
-  | { readonly error: unknown; readonly version?: string | undefined }
+/** The result of `require`. */
+export type Attempt = { readonly module: unknown } | { readonly error: unknown }
 
 /**
  * Returns the module of an optional package. Throws `ROLLCALL_PACKAGE_ABSENT` or `ROLLCALL_PACKAGE_MISMATCH`.
  *
- * @param major - a version that works on every supported Node
+ * @param major - the version that the message recommends
  */
 export function loadPackage(name: string, major: number, attempt: () => Attempt): unknown {
   const result = attempt()
   if ('module' in result) return result.module
-  const { error: cause, version } = result
+  const { error: cause } = result
   const { message = String(cause), code = '' } = cause as Partial<NodeJS.ErrnoException>
   const [reason = ''] = message.split('\n')
   const install = `where rollcall is installed (with -g if it is global), run npm install ${name}@${major}`
@@ -26,14 +24,10 @@ export function loadPackage(name: string, major: number, attempt: () => Attempt)
     const fault = `this part of rollcall needs the package ${name}, and did not get it (${reason})`
     throw new RollcallError('ROLLCALL_PACKAGE_ABSENT', `${fault}. ${advice}`, { cause })
   }
-  const what = version === undefined ? name : `${name} ${version}`
-  const cure =
-    version === undefined || version.startsWith(`${major}.`)
-      ? 'the process must be able to read all its files, and a bundle must be able to require it'
-      : install
+  const cure = 'the process must be able to read all its files, and a bundle must be able to require it'
   throw new RollcallError(
     'ROLLCALL_PACKAGE_MISMATCH',
-    `loading the package ${what} failed on Node ${process.versions.node} (${reason}): ${cure}`,
+    `loading the package ${name} failed on Node ${process.versions.node} (${reason}): ${cure}`,
     { cause },
   )
 }

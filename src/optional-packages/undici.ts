@@ -2,4 +2,4 @@ import type * as Package from 'undici'
 import { loadPackage } from './load-package.ts'
 import loader from './undici.cjs'
 
-export const { Dispatcher } = loadPackage('undici', 7, loader.attempt) as typeof Package
+export const { Dispatcher } = loadPackage('undici', 8, loader.attempt) as typeof Package

@@ -104,7 +104,7 @@ export function createClient(
       const request = isRequest(input) ? input : defaultHeaders && isRequest(init) ? init : undefined
       return request === undefined
         ? send(path, init)
-        : initOf(request, init ?? undefined, options.fetch).then((all) => send(path, all))
+        : initOf(request, init ?? undefined).then((all) => send(path, all))
     } catch (error) {
       return Promise.reject(toError(error))
     }

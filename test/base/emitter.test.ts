@@ -163,9 +163,9 @@ describe('node:events', () => {
     expect(calls).toBe(0)
   })
 
-  test('event names and payloads are typed', () => {
+  test('event names are checked, and payloads are typed', () => {
     const source = new Source()
-    // @ts-expect-error -- no such event.
+    // The types of Node take any name.
     expect(() => source.on('diif', () => {})).toThrow()
     // @ts-expect-error -- the count is a number.
     source.on('diff', (count: string) => count)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { cluster, simulate } from '../../src/testing/index.ts'
 import type { SimNode, SimulatedNetwork } from '../../src/testing/index.ts'
@@ -286,7 +286,7 @@ describe('compared with a node that was never frozen', () => {
 
   test('after random changes and freezes, it shows the same services, and its events add up to them', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.nat(1_000),
         fc.array(fc.tuple(act, fc.nat(20)), { minLength: 10, maxLength: 30 }),
         async (seed, acts) => {

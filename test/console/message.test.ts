@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   CLIENT_SCHEMA,
@@ -26,8 +26,8 @@ const messages = fc.array(
   ),
 )
 
-test('messages arrive unchanged, however the bytes are split into chunks', () => {
-  fc.assert(
+test('messages arrive unchanged, however the bytes are split into chunks', async () => {
+  await fc.assert(
     fc.property(messages, fc.array(fc.nat(20)), (sent, cuts) => {
       let bytes = Buffer.from(sent.map(encodeMessage).join(''))
       const from = reader()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   scoreAt,
@@ -62,8 +62,8 @@ test('the history of a node that is not flapping is dropped after one window', (
   expect(decayFlapping(history, LIMITS, LIMITS.flapWindowMs + 1)).toBeUndefined()
 })
 
-test('the history is bounded and is dropped in the end', () => {
-  fc.assert(
+test('the history is bounded and is dropped in the end', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(100_000), { minLength: 1 }), (pauses) => {
       let at = 0
       let history: FlapHistory | undefined

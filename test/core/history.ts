@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Entry, Frame, Head, Put, Write } from '../../src/core/frame.ts'
 
 /** One action of an owner. Tests replay these actions one by one to get the expected entries. */

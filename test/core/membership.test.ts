@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { updateLastBeat, type SignOfLife } from '../../src/core/liveness.ts'
 import { deadlines } from '../../src/core/life/deadlines.ts'
@@ -64,8 +64,8 @@ test('the first beat creates a member, a newer one restarts its silence, a repea
   expect(membership.get('b')?.lastBeat).toMatchObject({ beat: 2, heardAt: 9 })
 })
 
-test('heardAt never goes back and is never in the future', () => {
-  fc.assert(
+test('heardAt never goes back and is never in the future', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.record({ beat: fc.nat(9), at: fc.nat(50), direct: fc.boolean() })), (signs) => {
       let last = updateLastBeat(undefined, sign(1, 0), 0)
       for (const { beat, at, direct } of signs) {
@@ -140,7 +140,7 @@ const STEPS: Record<string, (membership: Table, node: string, now: number, beat:
   forget: (membership, node) => membership.tell(node, { is: 'removed', reason: 'silent' }, 0),
 }
 
-test('judge finds the same nodes as a visit of all members, and the counts are right, after any steps', () => {
+test('judge finds the same nodes as a visit of all members, and the counts are right, after any steps', async () => {
   // Nodes must often come up, so that many of them can go down.
   const name = fc.constantFrom('beat', 'beat', 'up', 'up', 'up', ...Object.keys(STEPS))
   const step = fc.record({
@@ -150,7 +150,7 @@ test('judge finds the same nodes as a visit of all members, and the counts are r
   })
   const steps = fc.array(step, { maxLength: 40, size: 'max' })
   let downs = 0
-  fc.assert(
+  await fc.assert(
     fc.property(steps, fc.constantFrom(1, 2, Infinity), (steps, limit) => {
       const membership = new Table(LIMITS)
       let now = 0

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { isLonger, isWellFormed, nameFault, utf8Length } from '../../src/core/name.ts'
 
@@ -12,8 +12,8 @@ test('utf8Length counts the first and the last character of each length', () => 
   expect(texts.map(utf8Length)).toEqual([1, 1, 2, 2, 3, 3, 4, 4])
 })
 
-test('utf8Length is the length of the encoded text', () => {
-  fc.assert(
+test('utf8Length is the length of the encoded text', async () => {
+  await fc.assert(
     fc.property(text, fc.nat(50), (text, max) => {
       expect(utf8Length(text)).toBe(Buffer.byteLength(text))
       expect(isLonger(text, max)).toBe(Buffer.byteLength(text) > max)
@@ -21,17 +21,17 @@ test('utf8Length is the length of the encoded text', () => {
   )
 })
 
-test('a text is well-formed if UTF-8 encodes it unchanged', () => {
+test('a text is well-formed if UTF-8 encodes it unchanged', async () => {
   const surrogates = fc.string({ unit: fc.constantFrom('\ud83d', '\ude00', 'a') })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(anyText, surrogates), (text) => {
       expect(isWellFormed(text)).toBe(Buffer.from(text).toString() === text)
     }),
   )
 })
 
-test('a valid name is a well-formed text of valid length without control characters', () => {
-  fc.assert(
+test('a valid name is a well-formed text of valid length without control characters', async () => {
+  await fc.assert(
     fc.property(fc.oneof(text, anyText), (text) => {
       const hasControl = Array.from(text).some((character) => {
         const code = character.codePointAt(0)!

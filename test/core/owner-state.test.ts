@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { compareHeads, type Entry, type Head, type Write } from '../../src/core/frame.ts'
 import { NO_HEAD, OwnerState, type Change } from '../../src/core/owner-state.ts'
@@ -9,8 +9,8 @@ import { effort } from '../support/effort.ts'
 const RUNS = { numRuns: effort(2_000, 400) }
 
 // Frames arrive late, twice, out of order, or never.
-test('J1 J2 J3 J4: the entries are always a real state of the owner, and never go back', () => {
-  fc.assert(
+test('J1 J2 J3 J4: the entries are always a real state of the owner, and never go back', async () => {
+  await fc.assert(
     fc.property(historyAndFrames, ({ history, frames }) => {
       const state = new OwnerState<number>('owner', 4)
       for (const frame of frames) {
@@ -31,8 +31,8 @@ test('J1 J2 J3 J4: the entries are always a real state of the owner, and never g
   )
 })
 
-test('J2: repeated frames change nothing, and every order without gaps gives the same state', () => {
-  fc.assert(
+test('J2: repeated frames change nothing, and every order without gaps gives the same state', async () => {
+  await fc.assert(
     fc.property(historyAndFrames, fc.integer(), ({ history, frames }, seed) => {
       const last = history.at(-1)!
       const whole = frameBetween(history, last, 0, last.writes.length)
@@ -53,8 +53,8 @@ test('J2: repeated frames change nothing, and every order without gaps gives the
   )
 })
 
-test('J3 J5: with frameSince, any replica can bring another one up to date from any head', () => {
-  fc.assert(
+test('J3 J5: with frameSince, any replica can bring another one up to date from any head', async () => {
+  await fc.assert(
     fc.property(historyAndFrames, fc.nat(24), fc.nat(2), ({ history, frames }, version, index) => {
       const relay = new OwnerState<number>('owner', 4)
       for (const frame of frames) relay.receive(frame)
@@ -74,8 +74,8 @@ test('J3 J5: with frameSince, any replica can bring another one up to date from 
   )
 })
 
-test('J3: after the log was cut, frameSince is still correct from every version', () => {
-  fc.assert(
+test('J3: after the log was cut, frameSince is still correct from every version', async () => {
+  await fc.assert(
     fc.property(ownerLogs, ([log]) => {
       const history = [log!]
       const relay = new OwnerState<number>('owner', 2)
@@ -92,8 +92,8 @@ test('J3: after the log was cut, frameSince is still correct from every version'
   )
 })
 
-test('the reported change is the difference between the entries before and after', () => {
-  fc.assert(
+test('the reported change is the difference between the entries before and after', async () => {
+  await fc.assert(
     fc.property(historyAndFrames, ({ frames }) => {
       const state = new OwnerState<number>('owner', 4)
       for (const frame of frames) {
@@ -220,8 +220,8 @@ describe('the log', () => {
   })
 })
 
-test('the generated logs are long enough', () => {
-  const sizes = fc.sample(ownerLogs, 200).flatMap((all) => all.map((each) => each.writes.length))
+test('the generated logs are long enough', async () => {
+  const sizes = (await fc.sample(ownerLogs, 200)).flatMap((all) => all.map((each) => each.writes.length))
   expect(Math.max(...sizes)).toBeGreaterThan(10)
 })
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Entry } from '../../src/core/frame.ts'
 import { Replica } from '../../src/core/replica.ts'
@@ -31,8 +31,8 @@ interface Source {
   writer: Writer<number>
 }
 
-test('after any actions, lookups return the same entries as a scan of all visible owners', () => {
-  fc.assert(
+test('after any actions, lookups return the same entries as a scan of all visible owners', async () => {
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 60, size: 'max' }), (actions) => {
       const replica = new Replica<number>(4)
       const sources = new Map<string, Source>()

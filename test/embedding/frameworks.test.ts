@@ -2,31 +2,28 @@ import { beforeAll, expect, test } from 'vitest'
 import { readPage } from '../docs/pages.ts'
 import { projectWith } from '../install/project.ts'
 import { startLoad } from './load.ts'
-import { NEW_NODE_PATH, startMachine, type Machine } from './machine.ts'
+import { startMachine, type Machine } from './machine.ts'
 import { BILLING, recipe, recipeFiles } from './recipes.ts'
 
 const TOOLS = [
-  'undici@7 nuxt@4.7.1 vite@8.4.6 svelte@5.63.0 astro@7.5.3 @astrojs/node@11.1.14',
-  '@sveltejs/kit@3.7.0 @sveltejs/adapter-node@6.0.6 @sveltejs/vite-plugin-svelte@7.4.0',
+  'undici@8 nuxt@4.8.0 vite@8.4.6 svelte@5.66.0 astro@7.5.8 @astrojs/node@11.2.3',
+  '@sveltejs/kit@3.7.1 @sveltejs/adapter-node@6.0.6 @sveltejs/vite-plugin-svelte@7.5.0',
 ]
-/** These hosts need Node 22 or later. So they have a project of their own. */
-const PATH = NEW_NODE_PATH
 const JOIN = 'ROLLCALL_JOIN=127.0.0.1:7400'
 
 let tools: string
 beforeAll(async () => {
-  tools = await projectWith(TOOLS.join(' '), { PATH })
+  tools = await projectWith(TOOLS.join(' '))
 }, 600_000)
 
 const newApp = (files: Record<string, string>) =>
   startMachine(
     {
-      'package.json': '{ "type": "module", "dependencies": { "rollcall": "*", "undici": "7" } }',
+      'package.json': '{ "type": "module", "dependencies": { "rollcall": "*", "undici": "8" } }',
       'billing.mjs': BILLING,
       ...files,
     },
     tools,
-    PATH,
   )
 
 const filesOf = (host: string, ...names: string[]) =>

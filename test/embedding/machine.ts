@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { expect, onTestFailed, onTestFinished } from 'vitest'
 import { emptyFolder, USER_ENV, writeFiles } from '../install/project.ts'
@@ -20,14 +20,11 @@ const NO_TELEMETRY = {
 
 export type Machine = Awaited<ReturnType<typeof startMachine>>
 
-/** For tools that need Node 22 or later. */
-export const NEW_NODE_PATH = `${dirname(process.env['ROLLCALL_TEST_NEW_NODE'] ?? process.execPath)}:${USER_ENV['PATH']}`
-
 /**
  * A folder with these files, the installed package and the tools. Its commands share a network with only loopback, and
  * their own process ids. So recipes keep their ports, and even a daemon ends with the test.
  */
-export async function startMachine(files: Record<string, string>, tools = TOOLS, path = USER_ENV['PATH']) {
+export async function startMachine(files: Record<string, string>, tools = TOOLS) {
   const folder = await mkdtemp(join(tools, 'app-'))
   await writeFiles(folder, files)
   const env = {
@@ -35,7 +32,7 @@ export async function startMachine(files: Record<string, string>, tools = TOOLS,
     NO_COLOR: '1',
     HOME: await emptyFolder(),
     APP: folder,
-    PATH: `${tools}/node_modules/.bin:${path}`,
+    PATH: `${tools}/node_modules/.bin:${USER_ENV['PATH']}`,
   }
   const flags = ['--net', '--pid', '--mount-proc', '--kill-child']
   // The shell collects orphans while it waits for `cat`.

@@ -1,17 +1,15 @@
 import { expect, test } from 'vitest'
 import { readPage, snippetsOf } from '../docs/pages.ts'
-import { NEW_NODE_PATH, startMachine } from './machine.ts'
-
-const onNewNode = (files: Record<string, string>) => startMachine(files, undefined, NEW_NODE_PATH)
+import { startMachine } from './machine.ts'
 
 test('the recipe for msw passes', async () => {
   const recipe = snippetsOf(readPage('docs/testing.md')).find(({ code }) => code.includes('// pay.test.mjs'))!
-  const machine = await onNewNode({ 'pay.test.mjs': recipe.code })
+  const machine = await startMachine({ 'pay.test.mjs': recipe.code })
   expect(await machine.run('timeout 120 node --test --test-reporter tap')).toMatch(/^# pass 1$/m)
 })
 
 test('no call passes msw, whenever its client and its connection were made', async () => {
-  const machine = await onNewNode({
+  const machine = await startMachine({
     'calls.mjs': `import { once } from 'node:events'
       import { createServer } from 'node:http'
       import { http, HttpResponse } from 'msw'

@@ -16,8 +16,7 @@ const HEAVY = ['test/embedding/{compose,systemd,supervisors,runtimes,manifests,c
  * These tests need root and the built package, and download their tools. So `npm test` leaves them out.
  *
  * They also need the Debian packages `openssl`, `procps` and `systemd`, and `docker-compose`, `kubernetes-server`,
- * `kubernetes-client` and `etcd` from conda-forge. Some frameworks need Node 22.22. On Node 20, `ROLLCALL_TEST_NEW_NODE`
- * names a newer one.
+ * `kubernetes-client` and `etcd` from conda-forge.
  *
  * Only the test with real pods may be skipped, and it then says why. `npm run test:embedding -- kubernetes` runs it alone.
  * It starts a Kubernetes of one node in its own namespaces. It needs the Debian packages `containerd`, `runc` and

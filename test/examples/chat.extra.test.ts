@@ -151,7 +151,7 @@ test('the route between the servers takes only what a chat server has signed for
     servers.map(async ({ name }) => (await registry.waitFor('Chat', undefined, { node: name })).node),
   )
   const { publicKey, privateKey } = generateKeyPairSync('ed25519')
-  const metadata = { publicKey: publicKey.export({ type: 'spki', format: 'pem' }).toString() }
+  const metadata = { publicKey: publicKey.export({ type: 'spki', format: 'pem' }) }
   const body = JSON.stringify({ from: 'root', text: 'hello' })
   const signed = (sender: string, node = receiver!, text = body) => ({
     'chat-sender': sender,

@@ -6,14 +6,14 @@ import { projectWith, shell, writeFiles } from './project.ts'
 /** The newest releases. The other tests use the older ones of `test/libp2p3`. `docs/reference/libp2p.md` names both. */
 const PACKAGES = [
   'libp2p@3.6.2 @libp2p/gossipsub@17.2.9 @libp2p/identify@4.1.19',
-  '@libp2p/noise@17.0.3 @libp2p/pnet@3.0.27 @libp2p/tcp@11.0.30 @libp2p/yamux@8.0.3',
+  '@libp2p/noise@17.0.3 @libp2p/pnet@3.0.27 @libp2p/tcp@11.0.32 @libp2p/yamux@8.0.3',
 ]
 
 /** The start of a program: its imports, and the function `createNode`. */
 let preamble = ''
 let project = ''
 beforeAll(async () => {
-  project = await projectWith(`${PACKAGES.join(' ')} @types/node@20`)
+  project = await projectWith(`${PACKAGES.join(' ')} @types/node@26`)
   const example = (await readFile('examples/bring-your-own-libp2p.ts', 'utf8')).replaceAll(
     "from '@chainsafe/libp2p-",
     "from '@libp2p/",

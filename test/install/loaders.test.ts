@@ -37,8 +37,8 @@ const { createClient } = require('rollcall/service')`
 
 let project = ''
 beforeAll(async () => {
-  const peers = 'undici@7 prom-client@15 @opentelemetry/api@1 @grpc/grpc-js@1 partysocket@1 phoenix@1'
-  project = await projectWith(`${peers} jest@30 typescript@5.9 @types/node@20 esbuild@0.28`)
+  const peers = 'undici@8 prom-client@15 @opentelemetry/api@1 @grpc/grpc-js@1 partysocket@1 phoenix@1'
+  project = await projectWith(`${peers} jest@30 typescript@5.9 @types/node@26 esbuild@0.28`)
 })
 
 test('Jest with its default configuration loads every sub-path, and runs real and simulated nodes', async () => {

@@ -28,7 +28,7 @@ const PROGRAM = `import { spawn } from 'node:child_process'
   const parts = {
     service: () => answerOf(createFetch(registry)('service://Web')),
     host: () => answerOf(createFetch(registry, { domain: 'svc' })('http://' + address)),
-    // The methods that the fetch of Node 26 has. It reads the raw headers.
+    // The methods that the fetch of Node has. It reads the raw headers.
     'new handler': () => new Promise((resolve, reject) =>
       dispatcher(registry).dispatch({ origin: 'http://web.rollcall', path: '/', method: 'GET' }, {
         onRequestStart() {},
@@ -79,7 +79,7 @@ const needs = (version: string): unknown =>
 
 test('each part works with the oldest version that the manual names', async () => {
   expect(
-    await resultsWith('undici@7.0.0 prom-client@13.0.0 @opentelemetry/api@1.3.0 @grpc/grpc-js@1.14.0'),
+    await resultsWith('undici@8.0.0 prom-client@13.0.0 @opentelemetry/api@1.3.0 @grpc/grpc-js@1.14.0'),
   ).toEqual({
     service: 'paid',
     host: 'paid',
@@ -93,11 +93,11 @@ test('each part works with the oldest version that the manual names', async () =
 })
 
 test('older versions do not stop the install, and a part that cannot work says what it needs', async () => {
-  expect(await resultsWith('undici@6 prom-client@12 @opentelemetry/api@1.2 @grpc/grpc-js@1.13')).toEqual({
-    service: needs('7 or 8'),
-    host: needs('7 or 8'),
-    'new handler': needs('7 or 8'),
-    proxy: needs('7 or 8'),
+  expect(await resultsWith('undici@7 prom-client@12 @opentelemetry/api@1.2 @grpc/grpc-js@1.13')).toEqual({
+    service: needs('8 or later'),
+    host: needs('8 or later'),
+    'new handler': needs('8 or later'),
+    proxy: needs('8 or later'),
     metrics: needs('13 or later'),
     agent: expect.stringContaining('ROLLCALL_METRICS_ABSENT') as unknown,
     opentelemetry: needs('1.3 or later'),

@@ -14,7 +14,7 @@ const failureOf = (load: string, flags = ''): Promise<string> =>
   })
 
 test.each([
-  ['fetch', 'undici@7'],
+  ['fetch', 'undici@8'],
   ['metrics', 'prom-client@15'],
   ['grpc', '@grpc/grpc-js@1'],
   ['opentelemetry', '@opentelemetry/api@1'],
@@ -31,7 +31,7 @@ test('rollcall/service serves without undici, and createClient says at once that
     console.log((await serve(registry, billing, () => {})).ready)
     try { createClient(registry, billing) } finally { await registry.close() }
   }`
-  const message = /^true\nROLLCALL_PACKAGE_ABSENT .*npm install undici@7$/
+  const message = /^true\nROLLCALL_PACKAGE_ABSENT .*npm install undici@8$/
   expect(await failureOf(program('import'))).toMatch(message)
   expect(await failureOf(program('require'), '--no-experimental-require-module')).toMatch(message)
 })
@@ -42,7 +42,7 @@ test('serveProxy says at once that it needs undici', async () => {
     const { serveProxy } = await ${load}('rollcall/proxy')
     await serveProxy(registry, { port: 0, routes: [{ service: 'Web' }] }).finally(() => registry.close())
   }`
-  const message = /^ROLLCALL_PACKAGE_ABSENT .*with -g if it is global.*npm install undici@7$/
+  const message = /^ROLLCALL_PACKAGE_ABSENT .*with -g if it is global.*npm install undici@8$/
   expect(await failureOf(program('import'))).toMatch(message)
   expect(await failureOf(program('require'), '--no-experimental-require-module')).toMatch(message)
 })
@@ -50,7 +50,7 @@ test('serveProxy says at once that it needs undici', async () => {
 test('the command says what the proxy needs', async () => {
   await writeFiles(project, { 'routes.json': '[{ "service": "Web" }]' })
   await expect(shell(project, 'npx rollcall proxy --routes routes.json')).rejects.toThrow(
-    /npm install undici@7/,
+    /npm install undici@8/,
   )
 })
 
@@ -87,11 +87,3 @@ test.each([
     expect(output).toMatch(/domain: false$/)
   },
 )
-
-test('undici 8 works, or says what to install on a Node that is too old for it', async () => {
-  project = await projectWith('undici@8')
-  const isOld = (await shell(project, 'node --version')).startsWith('v20.')
-  expect(await failureOf("import('rollcall/fetch')")).toMatch(
-    isOld ? /^ROLLCALL_PACKAGE_MISMATCH .* on Node 20.*npm install undici@7$/ : /^$/,
-  )
-})

@@ -48,10 +48,9 @@ export async function pack(): Promise<string> {
 }
 
 /** Returns a new project in which npm has installed the packed package, and these others. */
-export async function projectWith(packages: string, env: NodeJS.ProcessEnv = {}): Promise<string> {
+export async function projectWith(packages: string): Promise<string> {
   const folder = await emptyFolder()
   await shell(folder, `npm init -y && npm install --no-audit "$tarball" ${packages}`, {
-    ...env,
     tarball: await pack(),
   })
   return folder

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { loadPackage } from '../../src/optional-packages/load-package.ts'
 
-function failureOf(message: string, code?: string, version?: string) {
+function failureOf(message: string, code?: string) {
   try {
-    return loadPackage('undici', 7, () => ({ error: Object.assign(new Error(message), { code }), version }))
+    return loadPackage('undici', 8, () => ({ error: Object.assign(new Error(message), { code }) }))
   } catch (error) {
     return error
   }
@@ -17,16 +17,16 @@ test.each([
 ])('a package that was not found may be missing, or left out of a copy: %s', (message, code) => {
   expect(failureOf(message, code)).toMatchObject({
     code: 'ROLLCALL_PACKAGE_ABSENT',
-    message: expect.stringMatching(/bundle.*If it is not installed.*npm install undici@7$/) as unknown,
+    message: expect.stringMatching(/bundle.*If it is not installed.*npm install undici@8$/) as unknown,
   })
 })
 
 test.each([
-  ['Dynamic require of "node:assert" is not supported', undefined, undefined],
-  ['Access to this API has been restricted', 'ERR_ACCESS_DENIED', undefined],
-  ["Cannot find module './lib/api'", 'MODULE_NOT_FOUND', '7.1.0'],
-])('another failure is quoted, and nothing is to be installed: %s', (message, code, version) => {
-  const failure = failureOf(message, code, version)
+  ['Dynamic require of "node:assert" is not supported', undefined],
+  ['Access to this API has been restricted', 'ERR_ACCESS_DENIED'],
+  ["Cannot find module './lib/api'", 'MODULE_NOT_FOUND'],
+])('another failure is quoted, and nothing is to be installed: %s', (message, code) => {
+  const failure = failureOf(message, code)
   expect(failure).toMatchObject({
     code: 'ROLLCALL_PACKAGE_MISMATCH',
     message: expect.stringContaining(message) as unknown,
@@ -38,10 +38,4 @@ test('a bundle that has left a package out does not say whether it is installed'
   const failure = failureOf('Dynamic require of "undici" is not supported')
   expect(failure).toMatchObject({ code: 'ROLLCALL_PACKAGE_ABSENT' })
   expect(String(failure)).toMatch(/must include it$/)
-})
-
-test('another major version is named, with the one that works', () => {
-  expect(String(failureOf('a is not a function', undefined, '8.0.1'))).toMatch(
-    /undici 8\.0\.1 .*npm install undici@7$/,
-  )
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { compareVersions, servicesOf, statesOf, usableCount } from '../../src/page/data/catalog.ts'
 import { filterServices } from '../../src/page/data/filter.ts'
@@ -123,12 +123,12 @@ test('versions are ordered by their numbers, and a pre-release comes before its 
   expect(ordered.toReversed().sort(compareVersions)).toEqual(ordered)
 })
 
-test('any name and any filter survive the address, and no address makes the page fail', () => {
+test('any name and any filter survive the address, and no address makes the page fail', async () => {
   const text = fc.string({
     unit: fc.constantFrom('a', '/', '?', '#', '%', '&', '=', '+', ' ', '.', '🦊'),
     minLength: 1,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, (subject, q) => {
       const { hash } = new URL(hrefOf('services', subject, { q, zone: '' }), 'http://a')
       expect(parseRoute(hash)).toEqual({ view: 'services', subject, params: { q } })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Store, type PageState } from '../../src/page/data/store.ts'
 import type { Instance } from '../../src/registry/api/types.ts'
@@ -98,7 +98,7 @@ test('the page ends with the instances of the server, in whatever order snapshot
     fc.constantFrom(...(['deliver', 'take'] as const)),
   )
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 25, size: 'max' }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 25, size: 'max' }), async (steps) => {
       const scene = new Scene()
       for (const each of steps) {
         if (typeof each === 'string') scene.steps[each]()

@@ -1,6 +1,6 @@
+import { flushCompileCache } from 'node:module'
 import { readFileSync } from 'node:fs'
 import { RollcallError } from '../../src/base/errors.ts'
-import { saveCompiledCode } from '../support/compile-cache.ts'
 
 /** The functions of a child that its parent can call. Arguments and results are plain data. */
 // `never[]` allows any parameters, without the type `any`.
@@ -70,7 +70,8 @@ async function answer(commands: Commands, { ask, name, args }: ChildCall): Promi
     const command = commands[name] as ((...args: readonly unknown[]) => unknown) | undefined
     if (command === undefined) throw new Error(`no such command: ${name}`)
     const value = await command(...args)
-    if (name === 'open') saveCompiledCode()
+    // Node would save the compiled code for other processes at the exit, but most of these are killed.
+    if (name === 'open') flushCompileCache()
     send({ answer: ask, value })
   } catch (error) {
     const code = error instanceof RollcallError ? `${error.code}: ` : ''

@@ -3,7 +3,6 @@ import type { MeshOptions, Profile, Registry, TrackerOptions, Transport } from '
 import { loadIdentity } from '../../src/transports/libp2p/storage/identity-file.ts'
 import { fromLibp2p, libp2pTransport } from '../../src/transports/libp2p/index.ts'
 import { swarmKey } from '../../src/transports/libp2p/stack/swarm-key.ts'
-import { providePromiseWithResolvers } from '../../src/transports/libp2p/stack/polyfill.ts'
 
 /** Settings of a node, as plain data. */
 export interface Setup {
@@ -91,7 +90,6 @@ export async function createLibp2p3Node({
   readonly refuses: (peer: string) => boolean
   readonly muxer?: { readonly keepAliveInterval?: number }
 }) {
-  providePromiseWithResolvers()
   const { createLibp2p, gossipsub, identify, noise, preSharedKey, tcp, yamux } =
     await import('../libp2p3/index.ts')
   const isStranger = (peer: { toString(): string }): boolean => refuses(peer.toString())

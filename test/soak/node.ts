@@ -6,7 +6,6 @@ import { defaultNodeSettings } from '../../src/transports/libp2p/default-node.ts
 import { fromLibp2p } from '../../src/transports/libp2p/index.ts'
 import type { NodeLike } from '../../src/transports/libp2p/stack/libp2p-node.ts'
 import { resolveMeshOptions, resolveNodeOptions } from '../../src/transports/libp2p/options.ts'
-import { providePromiseWithResolvers } from '../../src/transports/libp2p/stack/polyfill.ts'
 import { ownOrigin, ownParts } from '../../src/transports/libp2p/origin/own-origin.ts'
 import { checkStack } from '../../src/transports/libp2p/stack/stack-check.ts'
 import { Libp2pTransport } from '../../src/transports/libp2p/transport.ts'
@@ -44,7 +43,6 @@ async function onLine2(setup: Setup, cut: ReadonlySet<string>): Promise<Parts> {
   const { listen = ANY_PORT, join = [], identityFile } = setup
   const options = { ...setup.mesh, join, listen, ...(identityFile === undefined ? {} : { identityFile }) }
   const mesh = resolveMeshOptions(options)
-  providePromiseWithResolvers()
   const nodeOptions = resolveNodeOptions(options)
   const parts = ownParts(nodeOptions)
   const libp2p = await createLibp2p({

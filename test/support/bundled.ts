@@ -28,7 +28,7 @@ function folderOfRun(): string {
 
 /** Vitest calls this before it starts its workers, so that they share the folder. */
 export default function setup(): void {
-  // From Node 22 on, processes share their compiled code there. Each then starts with a sixth less CPU.
+  // Processes share their compiled code there. Each then starts with a sixth less CPU.
   process.env['NODE_COMPILE_CACHE'] = join(folderOfRun(), 'compile-cache')
 }
 

@@ -1,5 +1,5 @@
+import { flushCompileCache } from 'node:module'
 import { beforeAll } from 'vitest'
-import { saveCompiledCode } from './compile-cache.ts'
 
 // By then the test file has loaded its imports.
-beforeAll(saveCompiledCode)
+beforeAll(() => flushCompileCache())

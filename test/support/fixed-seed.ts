@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 /**
  * Property tests use the same random values in every run, so a red test always means that something changed.

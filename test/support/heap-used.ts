@@ -11,7 +11,7 @@ export async function heapUsed(): Promise<number> {
     await new Promise(setImmediate)
     gc()
   }
-  // On Node 24, the collections above leave garbage that grows with the work done. Node 20 does not know this `flavor`.
+  // The collections above leave garbage that grows with the work done.
   gc({ type: 'major', flavor: 'last-resort' })
   return process.memoryUsage().heapUsed - getHeapCodeStatistics().code_and_metadata_size
 }

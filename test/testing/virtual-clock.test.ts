@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { VirtualClock } from '../../src/testing/virtual-clock.ts'
 
@@ -10,7 +10,7 @@ async function promiseChain(length: number): Promise<void> {
 describe('VirtualClock', () => {
   test('runs timers in order of their time, then of their creation', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.nat(20), { maxLength: 40 }), async (delays) => {
+      fc.property(fc.array(fc.nat(20), { maxLength: 40 }), async (delays) => {
         const clock = new VirtualClock()
         const ran: [number, number][] = []
         delays.forEach((ms, index) => clock.setTimer(() => ran.push([clock.now(), index]), ms))

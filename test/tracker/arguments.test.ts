@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
 import { RollcallError } from '../../src/base/errors.ts'
@@ -30,8 +30,8 @@ const cyclic = (): unknown => {
 }
 
 describe('copyMeta accepts', () => {
-  test('every JSON value, and returns an equal, frozen copy', () => {
-    fc.assert(
+  test('every JSON value, and returns an equal, frozen copy', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 4 }), (value) => {
         const meta: unknown = JSON.parse(JSON.stringify(value))
         const copy = copyMeta(meta, Infinity)
@@ -161,8 +161,8 @@ describe('limits of copyMeta', () => {
     },
   )
 
-  test('a meta is refused if, and only if, its JSON is longer than maxBytes', () => {
-    fc.assert(
+  test('a meta is refused if, and only if, its JSON is longer than maxBytes', async () => {
+    await fc.assert(
       fc.property(
         fc.jsonValue({ maxDepth: 3, stringUnit: 'grapheme' }),
         fc.integer({ min: -1, max: 1 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Beat, Frame, SignedHead, Write } from '../../src/core/frame.ts'
 import type { Json } from '../../src/core/json.ts'
@@ -57,16 +57,16 @@ const rawRemove = (version: number, ref: number, reason = ''): WireWrite => ({
 const rawCode = (...args: Parameters<typeof raw>): string => codeOf(() => decode(raw(...args)))
 
 describe('round trip', () => {
-  test('every beat is decoded as it was encoded', () => {
-    fc.assert(
+  test('every beat is decoded as it was encoded', async () => {
+    await fc.assert(
       fc.property(anyBeat, (beat) => {
         expect(decode(encoded(beat))).toStrictEqual(beat)
       }),
     )
   })
 
-  test('a receiver hashes the writes as their owner does', () => {
-    fc.assert(
+  test('a receiver hashes the writes as their owner does', async () => {
+    await fc.assert(
       fc.property(anyBeat, (beat) => {
         expect(decodeGossip(encoded(beat), WIRE_LIMITS)).toMatchObject(hashWrites(beat.writes))
       }),
@@ -177,8 +177,8 @@ describe('a hint', () => {
   const hintCode = (node: string, incarnation: number): string =>
     codeOf(() => decodeGossip(encodeHint({ node, incarnation }), WIRE_LIMITS))
 
-  test('is decoded as it was encoded', () => {
-    fc.assert(
+  test('is decoded as it was encoded', async () => {
+    await fc.assert(
       fc.property(
         name,
         fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
@@ -346,11 +346,11 @@ describe('rules', () => {
     expect(rawCode([rawPut(1, { meta: JSON.stringify(JSON.parse(meta)) })])).toBe('nothing')
   })
 
-  test('every accepted beat is forwarded with the hashes that its owner signed', () => {
+  test('every accepted beat is forwarded with the hashes that its owner signed', async () => {
     const text = fc.string({
       unit: fc.constantFrom('1', 'e', '-', '0', '.', '"', '\\u', 'd800', '[', ']', ','),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.json(), text), (meta) => {
         let beat: GossipMessage
         try {
@@ -367,8 +367,8 @@ describe('rules', () => {
 describe('any bytes', () => {
   const codes = ['nothing', 'ROLLCALL_FRAME_INVALID', 'ROLLCALL_FRAME_LIMIT', 'ROLLCALL_MESSAGE_UNKNOWN']
 
-  test('random bytes decode to a beat or throw one of three codes', () => {
-    fc.assert(
+  test('random bytes decode to a beat or throw one of three codes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(codes).toContain(codeOf(() => decode(bytes)))
       }),
@@ -376,8 +376,8 @@ describe('any bytes', () => {
     )
   })
 
-  test('damaged beats decode to a valid beat or throw one of three codes', () => {
-    fc.assert(
+  test('damaged beats decode to a valid beat or throw one of three codes', async () => {
+    await fc.assert(
       fc.property(mutated(anyBeat.map(encoded)), (bytes) => {
         // One wrong byte can turn a beat into a valid beat request, which has no fields.
         fc.pre(

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ProbeMessage as Wire } from '../../src/wire/generated/rollcall.ts'
 import {
@@ -54,8 +54,8 @@ const message: fc.Arbitrary<ProbeMessage> = fc.oneof(
   ),
 )
 
-test('every message is decoded as it was encoded', () => {
-  fc.assert(
+test('every message is decoded as it was encoded', async () => {
+  await fc.assert(
     fc.property(message, (original) => {
       expect(decodeProbeMessage(encodeProbeMessage(original))).toStrictEqual(original)
     }),
@@ -84,9 +84,9 @@ test('invalid fields, unknown kinds and long messages have different codes', () 
   expect(codeOf(() => decodeProbeMessage(new Uint8Array(128 * 1_024 + 1)))).toBe('ROLLCALL_FRAME_LIMIT')
 })
 
-test('damaged messages decode to a valid message or throw one of three codes', () => {
+test('damaged messages decode to a valid message or throw one of three codes', async () => {
   const codes = ['nothing', 'ROLLCALL_FRAME_INVALID', 'ROLLCALL_FRAME_LIMIT', 'ROLLCALL_MESSAGE_UNKNOWN']
-  fc.assert(
+  await fc.assert(
     fc.property(mutated(message.map(encodeProbeMessage)), (bytes) => {
       expect(codes).toContain(codeOf(() => decodeProbeMessage(bytes)))
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { RecentMetas } from '../../src/wire/recent-metas.ts'
 import { codeOf } from './codes.ts'
@@ -11,8 +11,8 @@ const text = fc
   .map((parts) => parts.join(''))
 const puts = fc.array(fc.record({ key: fc.constantFrom('a', 'b', 'c', 'd'), meta: text }), { maxLength: 200 })
 
-test('the receiver gets every meta unchanged, no matter how many came before', () => {
-  fc.assert(
+test('the receiver gets every meta unchanged, no matter how many came before', async () => {
+  await fc.assert(
     fc.property(puts, (puts) => {
       const [sender, receiver] = [new RecentMetas(), new RecentMetas()]
       for (const { key, meta } of puts) {

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Frame, Write } from '../../src/core/frame.ts'
 import type { Json } from '../../src/core/json.ts'
@@ -67,8 +67,8 @@ const chunk = (
   ...over,
 })
 
-test('every frame is the same after splitting and joining', () => {
-  fc.assert(
+test('every frame is the same after splitting and joining', async () => {
+  await fc.assert(
     fc.property(name, anyFrame, anyHead, fc.integer({ min: 1, max: 900 }), (owner, frame, head, maxBytes) => {
       const original = { owner, frame, head: headOf(frame, head) }
       expect(assembleAll(encodeChunks(original, maxBytes))).toStrictEqual([received(original)])

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { SignedHead } from '../../src/core/frame.ts'
 import { SyncMessage as Wire } from '../../src/wire/generated/rollcall.ts'
@@ -62,8 +62,8 @@ const wants = (over: Partial<Want>): OutgoingSyncMessage => ({
   more: false,
 })
 
-test('every message is decoded as it was encoded', () => {
-  fc.assert(
+test('every message is decoded as it was encoded', async () => {
+  await fc.assert(
     fc.property(message, (message) => {
       expect(decode(encodeSyncMessage(message))).toStrictEqual(
         message.kind === 'chunk' ? { ...message, ...hashWrites(message.writes) } : message,
@@ -144,8 +144,8 @@ describe('rules', () => {
 describe('any bytes', () => {
   const codes = ['nothing', 'ROLLCALL_FRAME_INVALID', 'ROLLCALL_FRAME_LIMIT', 'ROLLCALL_MESSAGE_UNKNOWN']
 
-  test('random bytes decode to a message or throw one of three codes', () => {
-    fc.assert(
+  test('random bytes decode to a message or throw one of three codes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(codes).toContain(codeOf(() => decode(bytes)))
       }),
@@ -153,8 +153,8 @@ describe('any bytes', () => {
     )
   })
 
-  test('damaged messages decode to a valid message or throw one of three codes', () => {
-    fc.assert(
+  test('damaged messages decode to a valid message or throw one of three codes', async () => {
+    await fc.assert(
       fc.property(mutated(message.map(encodeSyncMessage)), (bytes) => {
         expect(codes).toContain(codeOf(() => expect(code(decode(bytes))).toBe('nothing')))
       }),

@@ -2,7 +2,6 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Http2ServerResponse, Http2Session, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
 import { Server, type Socket } from 'node:net'
 import { outsideRequests } from '../context.ts'
-import { deferred } from '../deferred.ts'
 import { clearInterval, performance, setImmediate, setInterval } from '../timers.ts'
 import type { Lost, Participant } from './participant.ts'
 
@@ -44,7 +43,8 @@ interface CloserHooks {
  *
  * - A busy client never lets its connection become idle. So each response tells its client to close.
  * - Node takes a connection for idle as soon as `end()` was called, and drops what it has not sent yet.
- * - Node misses connections that become idle later, and those that have never sent anything, such as a browser opens in advance.
+ * - It also takes a new connection for idle, although its first request may be on its way.
+ * - Node misses connections that become idle later, and those that never begin their TLS handshake.
  */
 export class ServerCloser implements Participant {
   readonly #server: AnyServer
@@ -55,7 +55,7 @@ export class ServerCloser implements Participant {
   readonly #sessions = new Set<ServerHttp2Session>()
   readonly #streams = new Set<ServerHttp2Stream>()
   readonly #hooks: CloserHooks
-  readonly #closed = outsideRequests(() => deferred())
+  readonly #closed: PromiseWithResolvers<void> = outsideRequests(() => Promise.withResolvers())
   #phase: 'open' | 'draining' | 'closing' | 'closed' = 'open'
   #sweeper: ReturnType<typeof setInterval> | undefined
 
@@ -135,9 +135,9 @@ export class ServerCloser implements Participant {
   #stopListening(): void {
     const server = this.#server
     const { closeIdleConnections } = server
-    // From Node 24 on, the method of an HTTP/2 server sends GOAWAY to all its sessions, also to the busy ones.
+    // The method of an HTTP/2 server sends GOAWAY to all its sessions, also to the busy ones.
     if (this.#streams.size > 0) Server.prototype.close.call(server)
-    else if (closeIdleConnections === undefined || !this.#isSending()) server.close()
+    else if (closeIdleConnections === undefined || !this.#hasFalseIdle()) server.close()
     else {
       // `close` calls this method, and has no option to leave it out.
       server.closeIdleConnections = () => undefined
@@ -147,14 +147,13 @@ export class ServerCloser implements Participant {
   }
 
   readonly #sweep = (): void => {
-    const isSending = this.#isSending()
-    if (!isSending) this.#server.closeIdleConnections?.()
-    const latest = performance.now() - FIRST_BYTE_MS
-    for (const [socket, { openedAt, responses, idleAtBytes }] of this.#connections) {
-      const isUnused = openedAt <= latest && socket.bytesRead === 0
+    const standsIn = this.#hasFalseIdle()
+    if (!standsIn) this.#server.closeIdleConnections?.()
+    for (const [socket, connection] of this.#connections) {
+      const isUnused = socket.bytesRead === 0 && !isNew(connection)
+      const isIdle = connection.responses.size === 0 && socket.bytesRead === connection.idleAtBytes
       // Node's method knows better, for example of a request that has arrived in part. So this only stands in for it.
-      if (isUnused || (isSending && responses.size === 0 && socket.bytesRead === idleAtBytes))
-        socket.destroy()
+      if (isUnused || (standsIn && isIdle)) socket.destroy()
     }
     const sendMs = this.#hooks.sendMs?.()
     if (sendMs !== undefined) this.#cutUnsent(sendMs)
@@ -172,8 +171,12 @@ export class ServerCloser implements Participant {
     if (unread > 0) this.#hooks.onCut?.({ unread }, ms)
   }
 
-  #isSending(): boolean {
-    return this.#responses().some(isBeingSent)
+  /** Whether `closeIdleConnections` of Node could lose a response or a request. */
+  #hasFalseIdle(): boolean {
+    return (
+      this.#responses().some(isBeingSent) ||
+      this.#connections.entries().some(([socket, connection]) => socket.bytesRead === 0 && isNew(connection))
+    )
   }
 
   #responses(): ServerResponse[] {
@@ -237,6 +240,8 @@ export class ServerCloser implements Participant {
     this.#closed.resolve()
   }
 }
+
+const isNew = ({ openedAt }: Connection): boolean => performance.now() - openedAt < FIRST_BYTE_MS
 
 const isBeingSent = ({ writableEnded, writableFinished }: ServerResponse): boolean =>
   writableEnded && !writableFinished

@@ -14,7 +14,6 @@ import {
   type ExchangeParts,
   type HttpRequest,
 } from './exchange.ts'
-import { hostHandler } from './host-handler.ts'
 import { nonEmptyPath } from './links.ts'
 import type { OneService } from './one-service.ts'
 import type { CallPlan, ResolvedCallerOptions } from './options.ts'
@@ -97,7 +96,7 @@ export class Caller {
   /** Sends a request to a host that is not a service. It uses no global dispatcher, because that may be this one. */
   sendToHost(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
     this.#renewConnections()
-    return (this.#agent ??= new (undici().Agent)()).dispatch(request, hostHandler(handler))
+    return (this.#agent ??= new (undici().Agent)()).dispatch(request, handler)
   }
 
   /**

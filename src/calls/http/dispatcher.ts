@@ -9,9 +9,6 @@ import type { CallPlan, FetchOptions, RequestOptions } from './options.ts'
 import { globalFetch } from './other-urls.ts'
 import { Route, withOneLength, type ClientParts } from './route.ts'
 
-/** On Node 20, `undici.request` gives each request a hidden class of its own, so each read of a field is slow. Copies share one. */
-const HAS_SLOW_OPTIONS = process.version.startsWith('v20.')
-
 /**
  * Creates an undici dispatcher that calls services. `http://billing.rollcall/invoices/7` goes to an instance of `Billing`.
  * Other URLs work as usual. Use it with `undici.request`, `fetch` or `setGlobalDispatcher`.
@@ -59,7 +56,7 @@ export class ServiceDispatcher extends Dispatcher {
   }
 
   override dispatch(options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
-    const request = withOneLength(HAS_SLOW_OPTIONS ? Object.assign({}, options) : options)
+    const request = withOneLength(options)
     const modern = modernHandler(handler)
     return this.route.send(request, modern) !== undefined || this.parts.caller.sendToHost(request, modern)
   }

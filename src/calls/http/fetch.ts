@@ -54,7 +54,7 @@ const IS_OTHER_RUNTIME = 'bun' in process.versions || 'deno' in process.versions
  * A request that may be repeated gets the declared retries, each at another instance.
  *
  * A failed call rejects with a `CallError`. Throws as `registry.lookup` for invalid options, and
- * `ROLLCALL_PACKAGE_ABSENT` or `ROLLCALL_PACKAGE_MISMATCH` without undici 7 or 8.
+ * `ROLLCALL_PACKAGE_ABSENT` or `ROLLCALL_PACKAGE_MISMATCH` without undici 8.
  *
  * Write unusual characters of a name with `encodeURIComponent`. Without a matching instance, a call fails at once, unless
  * this process was paused and its node has not caught up yet.
@@ -116,7 +116,7 @@ export function createServiceFetch(
         ? ownFetch(route, url, init)
         : throughFetch(sender ?? fetchOfUndici, route, url, init)
     const request = isRequest(given) ? given : isRequest(input) ? input : undefined
-    return request === undefined ? send(given ?? {}) : initOf(request, given, sender).then(send)
+    return request === undefined ? send(given ?? {}) : initOf(request, given).then(send)
   }
 
   function callService(

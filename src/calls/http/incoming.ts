@@ -1,5 +1,4 @@
 import type { Dispatcher } from 'undici'
-import { deferred } from '../../base/deferred.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { Headers } from './attempt-handler.ts'
 import type { CallHandler } from './exchange.ts'
@@ -20,7 +19,7 @@ export const MAX_UNREAD_BYTES = 65_536
 export class Incoming implements CallHandler {
   /** Is told at once if the body fails. */
   onFailure: ((reason: unknown) => void) | undefined
-  readonly #head = deferred<Head>()
+  readonly #head = Promise.withResolvers<Head>()
   readonly #signal: AbortSignal | null | undefined
   #controller: Controller | undefined
   #stopListening: (() => void) | undefined
@@ -54,7 +53,7 @@ export class Incoming implements CallHandler {
   }
 
   /** All bytes that have arrived since the last call, in a buffer of their own. Undefined at the end. */
-  async read(): Promise<Uint8Array | undefined> {
+  async read(): Promise<Uint8Array<ArrayBuffer> | undefined> {
     if (this.#bytes === 0 && !this.#isComplete && this.#failure === undefined)
       await new Promise<void>((resolve) => (this.#wake = resolve))
     this.#signal?.throwIfAborted()

@@ -4,7 +4,7 @@ import type { Dispatcher } from 'undici'
 type Handler = Dispatcher.DispatchHandler
 type Controller = Dispatcher.DispatchController
 
-/** The handlers of undici up to version 7. The `fetch` of Node 20, 22 and 24 has them too. */
+/** The handlers of undici up to version 7. A library that brings its own copy of it gives them to our dispatcher. */
 interface LegacyMethods {
   onConnect?(abort: (reason?: Error) => void): void
   onResponseStarted?(): void

@@ -15,12 +15,8 @@ interface Passed {
   isOpen: boolean
 }
 
-/**
- * Tells a call how deeply it is nested. Before Node 24, an `AsyncLocalStorage` slows all promises of the process. So it
- * is enabled only while a replaced `fetch` has a call.
- */
+/** Tells a call how deeply it is nested. */
 const passed = new AsyncLocalStorage<Passed>()
-let open = 0
 
 /** Calls the global `fetch` of this moment. Rejects with `ROLLCALL_FETCH_UNSUPPORTED` if that leads back to a client again and again. */
 export const globalFetch: typeof globalThis.fetch = async (input, init) => {
@@ -32,11 +28,9 @@ export const globalFetch: typeof globalThis.fetch = async (input, init) => {
       'ROLLCALL_FETCH_UNSUPPORTED',
       'The global fetch leads back to createFetch, so a URL of another host would never be sent. Give the client the original function: createFetch(registry, { fetch: globalThis.fetch })',
     )
-  open++
   try {
     return await passed.run(call, () => globalThis.fetch(input, init))
   } finally {
     call.isOpen = false
-    if (--open === 0) passed.disable()
   }
 }

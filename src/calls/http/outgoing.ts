@@ -80,7 +80,7 @@ function headersOf({
   const checked = new Headers(given)
   if (checked.has('range')) checked.append('accept-encoding', 'identity')
   const isUncached = cache === 'no-store' || CONDITIONS.some((name) => checked.has(name))
-  const written = Array.isArray(given) ? given.map(([name = '']) => name) : Object.keys(given ?? {})
+  const written = Array.isArray(given) ? given.map(([name]) => name) : Object.keys(given ?? {})
   const headers: Record<string, string> = {}
   for (const [lower, value] of checked)
     if (lower !== 'host')

@@ -109,9 +109,6 @@ async function ask(
   }
 }
 
-/** Keeps the signal of a call alive. On Node 20, `AbortSignal.any` lets a time-out be collected. */
-const keptSignals = new WeakMap<AbortController, unknown>()
-
 /** A redirect has left the service. */
 async function askHost(
   route: Route,
@@ -125,7 +122,6 @@ async function askHost(
   const timer =
     route.leftMs === undefined ? undefined : setDeadline(inBackground(route.clock), expire, route.leftMs)
   const signals = AbortSignal.any(signal ? [signal, ofHead.signal] : [ofHead.signal])
-  keptSignals.set(ofBody, signal)
   const response = await route.fetchOther(url.href, {
     ...(request as RequestInit),
     redirect: 'manual',

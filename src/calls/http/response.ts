@@ -83,10 +83,8 @@ export function bodyOf(incoming: Incoming, { headers }: Head): ReadableStream {
 
 function close(controller: ReadableByteStreamController): void {
   controller.close()
-  // `close` does not end a pending read into the reader's own buffer, so that read is answered with 0 bytes. The cast
-  // is for the types of Node 20, which lack `byobRequest`.
-  const request = controller.byobRequest as { respond(bytes: number): void } | undefined
-  request?.respond(0)
+  // `close` does not end a pending read into the reader's own buffer, so that read is answered with 0 bytes.
+  controller.byobRequest?.respond(0)
 }
 
 function follow(incoming: Incoming, controller: ReadableByteStreamController): void {
@@ -97,7 +95,7 @@ function follow(incoming: Incoming, controller: ReadableByteStreamController): v
 const failerOf = (weak: WeakRef<ReadableByteStreamController>) => (reason: unknown) =>
   weak.deref()?.error(reason)
 
-type Bytes = AsyncGenerator<Uint8Array, undefined>
+type Bytes = AsyncGenerator<Uint8Array<ArrayBuffer>, undefined>
 
 /** Like browsers, these accept data whose end is missing. */
 const { Z_SYNC_FLUSH, BROTLI_OPERATION_FLUSH } = zlib.constants

@@ -73,7 +73,7 @@ export class Route {
   }
 }
 
-/** The `fetch` of Node 20 to 24 appends its own length to a `Content-Length` of the caller. Only its own undici accepts that. */
+/** A `fetch` of undici before version 8 may append its own length to a `Content-Length` of the caller. undici 8 refuses that. */
 export function withOneLength(request: Dispatcher.DispatchOptions): Dispatcher.DispatchOptions {
   if (request.method === 'GET' || !request.headers || Symbol.iterator in request.headers) return request
   const [name = '', value] =

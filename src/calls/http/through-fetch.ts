@@ -1,5 +1,4 @@
 import type { Dispatcher } from 'undici'
-import { deferred } from '../../base/deferred.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { hasTag, isAbortSignal, isError } from '../../base/realms.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
@@ -12,7 +11,7 @@ import { outgoingOf } from './outgoing.ts'
 import { responseOf } from './response.ts'
 import { withOneLength, type Route } from './route.ts'
 import { onAbort } from './signals.ts'
-import { acceptsLegacy, undici } from './undici-api.ts'
+import { undici } from './undici-api.ts'
 
 /**
  * The timer around the option `fetch` fires so long after the deadline, ms. If the call has reached an instance, its
@@ -22,26 +21,21 @@ const LATER_MS = 50
 
 /** Gives a call to a `fetch`, with a dispatcher that leads to the service. It also ends a call that waits in that function. */
 export async function throughFetch(
-  fetch: typeof globalThis.fetch,
+  fetch: typeof fetchOfUndici,
   route: Route,
   url: URL,
   init: RequestInit,
 ): Promise<Response> {
   let last: Exchange | undefined
   const dispatch: Dispatcher['dispatch'] = (given, handler) => {
-    const request = withOneLength(given)
-    last = route.send(request, modernHandler(handler))
-    return (
-      last !== undefined ||
-      undici()
-        .getGlobalDispatcher()
-        .dispatch(request, acceptsLegacy() ? handler : modernHandler(handler))
-    )
+    const [request, modern] = [withOneLength(given), modernHandler(handler)]
+    last = route.send(request, modern)
+    return last !== undefined || undici().getGlobalDispatcher().dispatch(request, modern)
   }
   const { signal } = init
   const { leftMs, clock } = route
   const answer = fetch(url.href, { ...init, dispatcher: { dispatch } as never })
-  const { promise: ended, reject } = deferred<never>()
+  const { promise: ended, reject } = Promise.withResolvers<never>()
   // The given `fetch` may listen to the signal too, and reject with an error of its own. The timer lets that error come
   // first.
   const abort = (reason: unknown): void => void setTimeout(() => reject(reason), 0)
@@ -70,14 +64,15 @@ function explained(error: unknown, { hostname }: URL, last: Exchange | undefined
 }
 
 /** The `fetch` of undici, with the classes of the platform. It takes no other `FormData`, and a server takes no other `Response`. */
-export const fetchOfUndici: typeof globalThis.fetch = async (url, init = {}) => {
+export async function fetchOfUndici(url: string, init: RequestInit): Promise<Response> {
   const form = hasTag(init.body, 'FormData') ? await outgoingOf(init) : undefined
   const headers = new Headers(form?.headers ?? init.headers)
   if (!headers.has('user-agent')) headers.set('user-agent', 'node')
-  const answer = await undici().fetch(
-    url as string,
-    { ...init, headers: [...headers], body: form?.body ?? init.body } as never,
-  )
+  const answer = await undici().fetch(url, {
+    ...init,
+    headers: [...headers],
+    body: form?.body ?? init.body,
+  } as never)
   // undici cancels a body that is not locked when its own response is garbage-collected.
   return responseOf(answer.body?.pipeThrough(new TransformStream()) ?? null, answer.headers, answer)
 }

@@ -16,7 +16,6 @@ import { Emitter } from '../../base/emitter.ts'
 import { systemClock } from '../../base/time/system.ts'
 import { checkOptions, MAX_TIMER_MS } from '../../base/validation.ts'
 import { Forwarding, type ForwardingContext } from './forwarding.ts'
-import { messageHead } from './headers.ts'
 import { resolveProxyOptions, type ProxyOptions, type ResolvedProxyOptions } from './options.ts'
 import { RouteTable, type ProxyRoute } from './route-table.ts'
 
@@ -77,7 +76,7 @@ const MAX_PIPELINED = 32
  * - If retries are left when all instances have been tried, one of them gets the request again.
  *
  * Rejects with `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_INVALID_REQUIREMENT` or `ROLLCALL_CLOSED`, with
- * `ROLLCALL_PACKAGE_MISMATCH` if undici is older than version 7, or with
+ * `ROLLCALL_PACKAGE_MISMATCH` if undici is older than version 8, or with
  * `ROLLCALL_START_FAILED` if it cannot listen.
  *
  * @example
@@ -99,8 +98,8 @@ export async function serveProxy(registry: Registry, options: ProxyOptions): Pro
     connectionsCheckingInterval: Math.min(1_000, Math.ceil(headersTimeout / 4)),
     maxHeaderSize: resolved.maxHeaderBytes,
     insecureHTTPParser: false,
-    // From Node 22.21 on, the server itself ignores other upgrades. The types of Node 20 do not have this option.
-    ...({ shouldUpgradeCallback: asksForWebSocket } as object),
+    // Any other upgrade, such as h2c, is only an offer, and the request is served without it.
+    shouldUpgradeCallback: asksForWebSocket,
   })
   // Node would drop the headers after the first 2,000 without a word.
   server.maxHeadersCount = 0
@@ -122,7 +121,6 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
   /** Where it listens, such as `http://127.0.0.1:8080`. */
   readonly url: string
   readonly #registry: Registry
-  readonly #server: Server
   readonly #context: ForwardingContext
   /** The connections of clients, each with its running requests. */
   readonly #connections = new Map<Socket, Set<Forwarding>>()
@@ -139,7 +137,6 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
     const { address, port } = server.address() as AddressInfo
     this.url = `http://${isIPv6(address) ? `[${address}]` : address}:${port}`
     this.#registry = registry
-    this.#server = server
     this.#table = table
     this.#context = {
       options,
@@ -238,22 +235,15 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
   }
 
   #upgrade(request: IncomingMessage, head: Buffer): void {
-    const { socket, method = '', url = '', rawHeaders, httpVersion } = request
+    const { socket } = request
     // An earlier response still needs the connection.
     if (this.#connections.get(socket)?.size !== 0 || socket.writableLength > 0) {
       socket.destroy()
       return
     }
     socket.unshift(head)
-    if (asksForWebSocket(request)) {
-      socket.setTimeout(this.#context.options.idleTimeoutMs).on('timeout', () => this.#idle(socket))
-      this.#forward(request, responseOn(request), true)
-      return
-    }
-    // Any other upgrade, such as h2c, is only an offer. A server without `shouldUpgradeCallback` reads the request again without it.
-    const others = rawHeaders.filter((_, at) => rawHeaders[at - (at % 2)]?.toLowerCase() !== 'upgrade')
-    socket.unshift(messageHead(`${method} ${url} HTTP/${httpVersion}`, others))
-    this.#server.emit('connection', socket)
+    socket.setTimeout(this.#context.options.idleTimeoutMs).on('timeout', () => this.#idle(socket))
+    this.#forward(request, responseOn(request), true)
   }
 
   #ended(forwarding: Forwarding, status: number | undefined, error: Error | undefined): void {

@@ -1,4 +1,4 @@
-import { inspect, types } from 'node:util'
+import { inspect } from 'node:util'
 import { editDistance } from '../../base/edit-distance.ts'
 import { printable } from '../output/table.ts'
 
@@ -15,7 +15,7 @@ const MAX_DISTANCE = 2
 export const writerFor =
   (commands: readonly string[], print: (value: unknown) => string) =>
   (value: unknown): string =>
-    types.isNativeError(value) ? MARK + printReplError(value, commands) : print(value)
+    Error.isError(value) ? MARK + printReplError(value, commands) : print(value)
 
 /** Removes the mark of an error, and the word `Uncaught` that a `repl` puts before it. */
 export const withoutPrefix = (text: string): string =>
@@ -51,7 +51,7 @@ function closestTo(text: string, names: readonly string[]): string | undefined {
 /** Formats any value that was thrown. Never throws. */
 export function printThrown(error: unknown, commands: readonly string[]): string {
   try {
-    return types.isNativeError(error) ? printReplError(error, commands) : `Uncaught ${inspect(error)}`
+    return Error.isError(error) ? printReplError(error, commands) : `Uncaught ${inspect(error)}`
   } catch {
     return 'Uncaught error that cannot be printed'
   }

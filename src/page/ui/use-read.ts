@@ -30,7 +30,7 @@ export function useRead<Value>(
   const [reading, setReading] = useState<Reading<Value> & { readonly key?: string }>({})
   const latest = useRef(read)
   latest.current = read
-  const refresher = useRef<Refresher>()
+  const refresher = useRef<Refresher | undefined>(undefined)
   useEffect(() => {
     if (key === undefined) return undefined
     let isCurrent = true

@@ -1,6 +1,5 @@
-import { Scope } from '../../base/context.ts'
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { keyOfVersion, sharedByCopies } from '../../base/copies.ts'
-import { deferred } from '../../base/deferred.ts'
 import { callAsOwner } from '../../base/owned-callbacks.ts'
 
 /** One function `after`. Its promises never reject. */
@@ -14,9 +13,9 @@ export interface CleanUp {
   readonly finished: Promise<void>
 }
 
-/** The function that has started the present code, in whichever registry, and the number of functions that run. */
-const running = (): { readonly scope: Scope<CleanUp>; count: number } =>
-  sharedByCopies(keyOfVersion('running after'), () => ({ scope: new Scope<CleanUp>(), count: 0 }))
+/** The function that has started the present code, in whichever registry. */
+const running = (): AsyncLocalStorage<CleanUp> =>
+  sharedByCopies(keyOfVersion('running after'), () => new AsyncLocalStorage<CleanUp>())
 
 /** The functions `after` of one registry. Each runs once. They begin in their order, and run side by side. */
 export class CleanUps {
@@ -34,7 +33,7 @@ export class CleanUps {
 
   /** After `release`, it awaits `untilReady`, and calls `after`. */
   add(after: () => unknown, untilReady: () => Promise<void>): CleanUp {
-    const { promise, resolve: release } = deferred()
+    const { promise, resolve: release }: PromiseWithResolvers<void> = Promise.withResolvers()
     const begun = promise.then(untilReady)
     const finished = begun.then(() => this.#run(cleanUp))
     const cleanUp: CleanUp = { after, owner: this, awaited: new Set(), release, begun, finished }
@@ -60,7 +59,7 @@ export class CleanUps {
 
   /** Whether the present code may wait for these functions. It may not if it belongs to an `after` for which they wait in turn. */
   admitWait(): boolean {
-    const caller = running().scope.current
+    const caller = running().getStore()
     if (caller === undefined) return true
     if (this.waitFor(caller)) return false
     caller.awaited.add(this)
@@ -76,14 +75,11 @@ export class CleanUps {
   }
 
   async #run(cleanUp: CleanUp): Promise<void> {
-    const shared = running()
-    shared.count++
     try {
-      await shared.scope.run(cleanUp, () => callAsOwner(cleanUp.after, undefined))
+      await running().run(cleanUp, () => callAsOwner(cleanUp.after, undefined))
     } catch (error) {
       this.#onError(error)
     }
     this.#unfinished.delete(cleanUp)
-    if (--shared.count === 0) shared.scope.end()
   }
 }

@@ -51,7 +51,7 @@ export class DrainWatch {
   }
 
   readonly #onConnection = (message: unknown): void => {
-    const { socket } = message as { readonly socket: Socket & { readonly server?: Server } }
+    const { socket } = message as { readonly socket: Omit<Socket, 'server'> & { readonly server?: Server } }
     if (socket.server === undefined || this.#servers.has(socket.server)) return
     for (const server of this.#servers.keys()) if (!server.listening) this.#servers.delete(server)
     // A server on a path has no port.

@@ -1,5 +1,4 @@
 import { outsideRequests } from '../../base/context.ts'
-import { deferred } from '../../base/deferred.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
@@ -53,9 +52,9 @@ export class Lifecycle {
   readonly #callHolds = new Set<{ cancel(): void }>()
   /** How long a call waits for the `after` of the others, which may in turn wait for that call. */
   #patienceMs: number = DRAIN_DEFAULTS.graceMs
-  readonly #left = outsideRequests(() => deferred())
-  readonly #ended = outsideRequests(() => deferred())
-  readonly #gaveUp = outsideRequests(() => deferred())
+  readonly #left: PromiseWithResolvers<void> = outsideRequests(() => Promise.withResolvers())
+  readonly #ended: PromiseWithResolvers<void> = outsideRequests(() => Promise.withResolvers())
+  readonly #gaveUp: PromiseWithResolvers<void> = outsideRequests(() => Promise.withResolvers())
 
   constructor(parts: LifecycleParts) {
     this.#parts = parts
@@ -130,7 +129,7 @@ export class Lifecycle {
     await (own?.finished ?? this.#left.promise.then(() => dependents.close()))
     if (!mayWait) return
     await this.cleanUps.until('begun')
-    const late = deferred()
+    const late: PromiseWithResolvers<void> = Promise.withResolvers()
     const giveUp = (): void => {
       log.cleanUpIsLate(this.#patienceMs)
       late.resolve()

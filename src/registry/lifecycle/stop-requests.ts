@@ -1,5 +1,4 @@
 import { outsideRequests } from '../../base/context.ts'
-import { deferred } from '../../base/deferred.ts'
 import { getsSignals, isHandled } from '../../base/stop/signals.ts'
 import { StopListener } from '../../base/stop/stop-listener.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -24,7 +23,7 @@ export class StopRequests {
   #defaults: DrainOptions = {}
   #dropProvisional: (() => void) | undefined
   #watch: DrainWatch | undefined
-  readonly #finished = outsideRequests(() => deferred())
+  readonly #finished: PromiseWithResolvers<void> = outsideRequests(() => Promise.withResolvers())
 
   constructor(lifecycle: Lifecycle, registrations: Registrations, clock: Clock) {
     this.#lifecycle = lifecycle

@@ -1,5 +1,4 @@
 import { ChurnMap } from '../../base/churn-map.ts'
-import { deferred } from '../../base/deferred.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { follow } from '../../tracker/monitors/follow.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -42,7 +41,7 @@ export class Waiters {
     const result = selector.next()
     if (result.ok) return result.service
 
-    const { promise, resolve, reject } = deferred<Instance>()
+    const { promise, resolve, reject } = Promise.withResolvers<Instance>()
     const waiter: Waiter = { selector, resolve, reject }
     const timer =
       timeoutMs === undefined

@@ -1,6 +1,5 @@
 import { setMaxListeners } from 'node:events'
 import { outsideRequests } from '../../base/context.ts'
-import { deferred } from '../../base/deferred.ts'
 import { callAsOwner } from '../../base/owned-callbacks.ts'
 import type { Lost, Participant } from '../../base/stop/participant.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -49,7 +48,7 @@ export class Drain {
   readonly #stopping = new AbortController()
   /** Its signal goes to each `until`. */
   readonly #bound = new AbortController()
-  readonly #over = outsideRequests(() => deferred())
+  readonly #over: PromiseWithResolvers<void> = outsideRequests(() => Promise.withResolvers())
 
   constructor(clock: Clock, reports: DrainReports) {
     this.#clock = clock

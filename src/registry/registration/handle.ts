@@ -1,6 +1,5 @@
 import { once } from 'node:events'
 import type { Server as HttpServer } from 'node:http'
-import { deferred } from '../../base/deferred.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { hidePasswords } from '../../base/passwords.ts'
 import { monitorState } from '../../tracker/monitors/monitor.ts'
@@ -232,7 +231,7 @@ export class RegistrationHandle implements AsyncDisposable {
   #drainOnce(wait: () => Promise<unknown>): Promise<void> {
     if (this.#draining !== undefined) return this.#draining
     // Set before it begins, because a listener may call this method again.
-    const { promise, resolve } = deferred()
+    const { promise, resolve }: PromiseWithResolvers<void> = Promise.withResolvers()
     this.#draining = promise
     resolve(this.#drain(wait))
     return promise

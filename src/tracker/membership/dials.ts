@@ -29,8 +29,7 @@ export class Dials {
     const key = `${node}/${lastBeat.incarnation}`
     if (!this.#queued.has(key) && this.#queue.size < MAX_WAITING) {
       const run = (): Promise<Finding> => dial().finally(() => this.#queued.delete(key))
-      // There is no timeout. The option only removes `void` from the type of the result.
-      this.#queued.set(key, this.#queue.add(run, { throwOnTimeout: true }))
+      this.#queued.set(key, this.#queue.add(run))
     }
     return this.#queued.get(key)
   }

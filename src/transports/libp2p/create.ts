@@ -17,7 +17,7 @@ import type { OwnOrigin } from './origin/own-origin.ts'
 import { checkAllowedTopics } from './stack/internals/gossip-settings.ts'
 import { warnOfMissingFields } from './stack/internals/missing-fields.ts'
 import type { Libp2pNode } from './stack/libp2p-node.ts'
-import { providePromiseWithResolvers, refuseFrozenIntrinsics } from './stack/polyfill.ts'
+import { refuseFrozenIntrinsics } from './stack/polyfill.ts'
 import { checkStack } from './stack/stack-check.ts'
 import { Libp2pTransport } from './transport.ts'
 
@@ -64,8 +64,7 @@ export async function libp2pTransport(options: Libp2pTransportOptions = {}): Pro
   refuseOpenNode(nodeOptions.listen, options)
   await checkStateFile(mesh, nodeOptions.identityFile)
   refuseFrozenIntrinsics()
-  providePromiseWithResolvers()
-  // Imported here, because libp2p needs the polyfill above. Users of `fromLibp2p` never load this module.
+  // Imported here, so that users of `fromLibp2p` never load this module.
   const { createDefaultNode } = await import('./default-node.ts')
   return new DefaultTransport(await createDefaultNode(nodeOptions, mesh), mesh, nodeOptions)
 }
@@ -93,6 +92,5 @@ export async function fromLibp2p(node: Libp2pNode, options: FromLibp2pOptions = 
   checkAllowedTopics(stack.pubsub, topicOf(mesh.cluster))
   warnOfMissingFields(stack.pubsub)
   await checkStateFile(mesh)
-  providePromiseWithResolvers()
   return new Libp2pTransport(borrowedOrigin(stack, mesh), mesh)
 }

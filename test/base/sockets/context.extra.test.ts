@@ -17,14 +17,16 @@ test.each(['{}', '{ connections: 1 }'])(
   'each attempt has the span of its caller as its parent, with the pool %s',
   async (pool) => {
     const result = await resultOf(`${IMPORTS}
-    import { trace } from '@opentelemetry/api'
+    import { context, trace } from '@opentelemetry/api'
     import { UndiciInstrumentation } from '@opentelemetry/instrumentation-undici'
-    import { NodeTracerProvider } from '@opentelemetry/sdk-trace-node'
+    import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
+    import { TracerProvider } from '@opentelemetry/sdk-trace'
     const seen = {}
     const note = (what, path, span) => (seen[path.slice(1)] ??= []).push(what + ' in ' + span?.name)
     const onStart = ({ attributes }, parent) => attributes['url.path'] && note('request', attributes['url.path'], trace.getSpan(parent))
-    const provider = new NodeTracerProvider({ spanProcessors: [{ onStart, onEnd() {} }] })
-    provider.register()
+    const provider = new TracerProvider({ spanProcessors: [{ onStart, onEnd() {} }] })
+    trace.setGlobalTracerProvider(provider)
+    context.setGlobalContextManager(new AsyncLocalStorageContextManager())
     new UndiciInstrumentation().setTracerProvider(provider)
     for (const event of ['attempt', 'end']) subscribe('rollcall:call:' + event, ({ path }) => note(event, path, trace.getActiveSpan()))
 

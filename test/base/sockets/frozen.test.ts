@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { runProgram } from './program.ts'
 
-test('a program that freezes Promise itself starts, if that has withResolvers', async () => {
+test('a program that freezes Promise itself starts', async () => {
   const source = `import { createRegistry } from 'rollcall'
     const start = () => createRegistry().then(() => 'started', ({ code }) => code)
     console.log(await start())
@@ -9,15 +9,6 @@ test('a program that freezes Promise itself starts, if that has withResolvers', 
     console.log(await start())
     process.exit()`
   expect((await runProgram(source)).lines).toEqual(['started', 'started'])
-})
-
-test('without withResolvers, a frozen Promise gives a coded error', async () => {
-  const source = `import { createRegistry } from 'rollcall'
-    delete Promise.withResolvers
-    Object.freeze(Promise)
-    await createRegistry().catch(({ code }) => console.log(code))
-    process.exit()`
-  expect((await runProgram(source)).lines).toEqual(['ROLLCALL_START_FAILED'])
 })
 
 test('under --frozen-intrinsics, the start names the flag, and a memory transport works', async () => {

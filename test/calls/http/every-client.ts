@@ -1,10 +1,12 @@
-// Calls a service in each way that undici offers, and prints the results. A test runs it with each version of undici.
+// Calls a service in each way that undici offers, and prints the results.
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { Readable } from 'node:stream'
 import { buffer, text } from 'node:stream/consumers'
 import * as undici from 'undici'
+// A library may bring its own, older copy.
+import * as older from 'undici7'
 import { createFetch, dispatcher } from '../../../src/calls/http/index.ts'
 import { serveProxy } from '../../../src/calls/proxy/index.ts'
 import { systemClock } from '../../../src/base/time/system.ts'
@@ -29,6 +31,7 @@ const url = 'http://Web.rollcall/x'
 // Far more than the buffers hold, so that the reader must pause and resume.
 const large = Buffer.alloc(5_000_000)
 const init = { method: 'PUT', body: large, dispatcher: services } as const
+const olderInit = { ...init, headers: { 'content-length': String(large.length) } } as never
 const composed = services.compose(undici.interceptors.dump())
 const pipelined = dispatcher(registry, { pool: { connections: 1, pipelining: 4 } })
 const proxy = await serveProxy(registry, { port: 0, routes: [{ service: 'Web' }] })
@@ -40,6 +43,11 @@ const results = {
     .byteLength,
   'fetch of undici': (await (await undici.fetch(url, init)).arrayBuffer()).byteLength,
   'fetch of Node': (await (await fetch(url, init as never)).arrayBuffer()).byteLength,
+  'request of undici 7': (await (await older.request(url, olderInit)).body.arrayBuffer()).byteLength,
+  'fetch of undici 7': (await (await older.fetch(url, olderInit)).arrayBuffer()).byteLength,
+  'upgrade of undici 7': await text(
+    (await older.upgrade(url, { dispatcher: services as never, protocol: 'raw' })).socket,
+  ),
   composed: (await composed.request({ origin: 'http://web.rollcall', path: '/y', method: 'GET' })).headers[
     'x-url'
   ],

@@ -1,12 +1,10 @@
-// Calls instances over HTTP/2 without TLS, and prints the results. A test runs it with each version of undici.
+// Calls instances over HTTP/2 without TLS, and prints the results.
 import { once } from 'node:events'
 import { constants, createServer, type ServerHttp2Stream } from 'node:http2'
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
-import { deferred } from '../../../src/base/deferred.ts'
 import { systemClock } from '../../../src/base/time/system.ts'
 import { createFetch } from '../../../src/calls/http/index.ts'
-import { acceptsLegacy } from '../../../src/calls/http/undici-api.ts'
 import { observer } from '../../cluster/scripted.ts'
 
 const { registry } = await observer({ clock: systemClock, outlierErrors: Infinity })
@@ -35,8 +33,7 @@ const refuse = (stream: ServerHttp2Stream) => stream.close(constants.NGHTTP2_REF
 
 const clientWith = (connections: number) =>
   createFetch(registry, { pool: { useH2c: true, connections }, balance: 'first' })
-// undici 7 needs a connection for each call.
-const usual = clientWith(acceptsLegacy() ? 10 : 1)
+const usual = clientWith(1)
 const post = (name: string, body: string | Readable = 'order', call = usual) =>
   call(`service://${name}`, { method: 'POST', body, duplex: 'half' }).then(
     (response) => response.text(),
@@ -47,7 +44,7 @@ const burst = (name: string) => Promise.all(Array.from({ length: 10 }, () => pos
 /** Each answer waits until ten requests are open. */
 function gathering(then: () => Promise<unknown> = () => Promise.resolve()) {
   let count = 0
-  const all = deferred<unknown>()
+  const all = Promise.withResolvers<unknown>()
   return (stream: ServerHttp2Stream) => {
     if (++count === 10) all.resolve(then())
     return echo(stream, all.promise)
@@ -71,8 +68,8 @@ const stopping = await add(
 )
 
 let charges = 0
-const paid = deferred<unknown>()
-const charged = deferred<unknown>()
+const paid = Promise.withResolvers<unknown>()
+const charged = Promise.withResolvers<unknown>()
 await add('Renewing', (stream, path) => {
   if (path !== '/last') {
     charged.resolve(++charges)

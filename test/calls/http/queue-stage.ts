@@ -1,4 +1,3 @@
-import { deferred } from '../../../src/base/deferred.ts'
 import { createFetch, type FetchOptions, type RequestOptions } from '../../../src/calls/http/index.ts'
 import type { RegistrationHandle, ServiceSpec } from '../../../src/index.ts'
 import { cluster, serveInMemory, simulate } from '../../../src/testing/index.ts'
@@ -46,7 +45,7 @@ export class Stage {
   serve(fields: Partial<ServiceSpec> = {}, node = this.caller): Server {
     const handle = serveInMemory(node.registry, { name: 'Web', version: '1.0.0', ...fields }, (request) => {
       const call = this.calls[Number(new URL(request.url).pathname.slice(1))]
-      const { promise, resolve } = deferred<Response>()
+      const { promise, resolve } = Promise.withResolvers<Response>()
       server.open.set(call, (status) => {
         server.open.delete(call)
         resolve(new Response(null, { status }))

@@ -10,7 +10,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { Client, credentials } from '@grpc/grpc-js'
 import { WebSocket } from 'ws'
-import { deferred } from '../../../src/base/deferred.ts'
 import { createRegistry } from '../../../src/index.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { startStopwatch, timeoutSignal } from '../../support/stopwatch.ts'
@@ -40,7 +39,7 @@ const canBePid1 = process.platform === 'linux' && process.getuid?.() === 0
 
 /** Plays a story with the built package in `folder`. */
 export async function play(story: Story, folder: string): Promise<Outcome> {
-  const mayFinish = deferred()
+  const mayFinish = Promise.withResolvers()
   await using backend = await startBackend(mayFinish.promise)
   const node = { cluster: CLUSTER, join: backend.address, flush: 'eager' }
   const program = startProgram(story, {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { readOptions, readQueryString } from '../../../src/http/requests/query-string.ts'
 import { decodeParameter, Router } from '../../../src/http/routes/router.ts'
@@ -16,8 +16,8 @@ describe('Router', () => {
     '/v1/services/:name/renew': 'renew',
   })
 
-  test('returns any name unchanged', () => {
-    fc.assert(
+  test('returns any name unchanged', async () => {
+    await fc.assert(
       fc.property(text, (name) => {
         fc.pre(name !== '')
         for (const [path, target] of [
@@ -32,7 +32,7 @@ describe('Router', () => {
     )
   })
 
-  test('matches a path only when its form is known', () => {
+  test('matches a path only when its form is known', async () => {
     const forms: readonly (readonly [RegExp, string])[] = [
       [/^\/$/, 'root'],
       [/^\/v1\/services$/, 'services'],
@@ -40,7 +40,7 @@ describe('Router', () => {
       [/^\/v1\/services\/[^/]+\/renew$/, 'renew'],
     ]
     const segment = fc.oneof(fc.constantFrom('', 'v1', 'services', 'renew', '__proto__'), text)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(segment, { maxLength: 4 }), (segments) => {
         const path = ['', ...segments].join('/')
         expect(router.find(path)?.target).toBe(forms.find(([form]) => form.test(path))?.[1])
@@ -53,8 +53,8 @@ describe('Router', () => {
 describe('query strings', () => {
   const names = ['version', 'node', '__proto__', 'a b&=ü']
 
-  test('reads what a browser writes', () => {
-    fc.assert(
+  test('reads what a browser writes', async () => {
+    await fc.assert(
       fc.property(fc.dictionary(fc.constantFrom(...names), text), (given) => {
         const written = new URLSearchParams(Object.entries(given)).toString()
         expect([...readQueryString(written, names)]).toEqual(Object.entries(given))
@@ -62,8 +62,8 @@ describe('query strings', () => {
     )
   })
 
-  test('reads any text as a browser does, or rejects it', () => {
-    fc.assert(
+  test('reads any text as a browser does, or rejects it', async () => {
+    await fc.assert(
       fc.property(fc.oneof(text, fc.stringMatching(/^[a-c=&+%0-9A-F]*$/)), (search) => {
         const read = (): unknown => Object.fromEntries(readQueryString(search, ['a', 'b', 'c']))
         const code = codeOf(read)

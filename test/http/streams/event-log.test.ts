@@ -1,5 +1,5 @@
 import { createParser } from 'eventsource-parser'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { EventLog } from '../../../src/http/streams/event-log.ts'
 
@@ -33,13 +33,13 @@ function append(log: EventLog, count: number): void {
   for (let n = 0; n < count; n++) log.append('e', { n: log.newest + 1 })
 }
 
-test('a reader gets all later events once and in order, or learns that it cannot continue', () => {
+test('a reader gets all later events once and in order, or learns that it cannot continue', async () => {
   const step = fc.oneof(
     fc.record({ append: fc.integer({ min: 1, max: 700 }) }),
     fc.record({ read: fc.integer({ min: 0, max: 2_500 }) }),
     fc.constant('flush' as const),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const log = new EventLog('epoch', MIB)
       let newest = 0

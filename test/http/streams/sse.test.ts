@@ -1,6 +1,6 @@
 import { createParser } from 'eventsource-parser'
 import type { EventSourceMessage } from 'eventsource-parser'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { nameFault } from '../../../src/core/name.ts'
 import { encodeEvent, formatEventId, lastEventId, parseEventId } from '../../../src/http/streams/sse.ts'
@@ -17,7 +17,7 @@ function parse(bytes: Buffer): EventSourceMessage[] {
   return events
 }
 
-test('any data is encoded as exactly one event and arrives unchanged', () => {
+test('any data is encoded as exactly one event and arrives unchanged', async () => {
   const hostile = fc.oneof(
     fc.string({ unit: 'binary' }),
     fc.constantFrom(
@@ -32,7 +32,7 @@ test('any data is encoded as exactly one event and arrives unchanged', () => {
       '__proto__',
     ),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(hostile, fc.jsonValue(), (text, value) => {
       const data = { text, value }
       const events = parse(encodeEvent('snapshot', { epoch: 'e/1', number: 7 }, data))
@@ -49,8 +49,8 @@ describe('event ids', () => {
     .string({ unit: 'grapheme', minLength: 1 })
     .filter((text) => nameFault(text, 256) === undefined)
 
-  test('any id fits on one line and can be parsed again', () => {
-    fc.assert(
+  test('any id fits on one line and can be parsed again', async () => {
+    await fc.assert(
       fc.property(epoch, fc.maxSafeNat(), (epoch, number) => {
         const text = formatEventId({ epoch, number })
         expect(parseEventId(text)).toEqual({ epoch, number })

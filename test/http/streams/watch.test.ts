@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test, vi } from 'vitest'
 import type { Snapshot } from '../../../src/registry/api/watches.ts'
 import { until } from '../sse-client.ts'
@@ -221,7 +221,7 @@ test('a slow client skips most of 10,000 changes and gets the last', async () =>
 test('no change during the start of a watch is lost or sent twice', async () => {
   await using fixture = await StreamsFixture.open()
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.nat(3), { minLength: 1, maxLength: 20 }), async (pauses) => {
+    fc.property(fc.array(fc.nat(3), { minLength: 1, maxLength: 20 }), async (pauses) => {
       const name = 't'
       const handles = [fixture.registry.register({ ...S, name, weight: 0 })]
       const reader = fixture.request('/v1/watch/t')

@@ -1,5 +1,5 @@
 import { writeFileSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { TOKEN_SYNTAX } from '../../../src/http/options.ts'
 import { readSecretFile, readSecretVariable } from '../../../src/node/settings/secrets.ts'
@@ -23,7 +23,7 @@ const otherLines = fc
   )
   .map((lines) => lines.flat().join(''))
 
-test('nothing but a key line is accepted, and no warning repeats a line', () => {
+test('nothing but a key line is accepted, and no warning repeats a line', async () => {
   const path = fileWith('')
   const forms = fc.constantFrom(...SAVED_FORMS)
   const property = fc.property(otherLines, keys, otherLines, forms, (above, key, below, [, save]) => {
@@ -34,7 +34,7 @@ test('nothing but a key line is accepted, and no warning repeats a line', () => 
     expect(readSecretVariable('NAME', text, warn)).toEqual({ secret: key, fallbackSecret: [text] })
     expect(readTokenFile(path, TOKEN_SYNTAX)).toBe(key)
   })
-  fc.assert(property, { seed: 1, numRuns: 500 })
+  await fc.assert(property, { seed: 1, numRuns: 500 })
 })
 
 const KEY = 'dGhpcyBpcyB0aGUga2V5IQ=='

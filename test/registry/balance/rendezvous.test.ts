@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Rendezvous } from '../../../src/registry/balance/rendezvous.ts'
 import { hashText } from '../../../src/registry/balance/hash.ts'
@@ -85,11 +85,11 @@ describe('a key', () => {
     expect(places).toEqual([1, 0, 5, 2, 3])
   })
 
-  test('moves only away from a removed instance, or to a new one', () => {
+  test('moves only away from a removed instance, or to a new one', async () => {
     const anyIds = fc.uniqueArray(fc.string({ minLength: 1, maxLength: 12 }), { minLength: 2, maxLength: 12 })
     const weights = fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 12, maxLength: 12 })
     const keys = fc.array(fc.string({ minLength: 1 }), { minLength: 20, maxLength: 60 })
-    fc.assert(
+    await fc.assert(
       fc.property(anyIds, weights, keys, fc.nat(), (ids, weighs, asked, which) => {
         const all = ids.map((id, at) => instance(id, weighs[at]))
         const leaver = ids[which % ids.length] ?? ''

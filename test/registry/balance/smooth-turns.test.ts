@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { SmoothTurns } from '../../../src/registry/balance/smooth-turns.ts'
 import { WeightClass } from '../../../src/registry/balance/weight-class.ts'
@@ -13,8 +13,8 @@ const step = fc.record({
 
 test.each([1, 2 ** 42])(
   'after any edits, the turns are those of a pass over all weights, in units of %i',
-  (unit) => {
-    fc.assert(
+  async (unit) => {
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 30, maxLength: 60 }), (steps) => {
         const smooth = new SmoothTurns([unit], [0])
         const weights = [unit]

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { SmoothTurns } from '../../../src/registry/balance/smooth-turns.ts'
 import { Weighted } from '../../../src/registry/balance/weighted.ts'
@@ -57,13 +57,13 @@ describe('turns', () => {
     expect(sequence(scaled, 2_000)).toBe(sequence(weights, 2_000))
   })
 
-  test('no instance is ever two turns ahead of its share, or behind it', () => {
+  test('no instance is ever two turns ahead of its share, or behind it', async () => {
     const weight = fc.oneof(
       fc.integer({ min: 1, max: 100 }),
       fc.double({ min: 0.01, max: 100, noNaN: true }),
       fc.integer({ min: 1, max: 1_000_000 }).map((millionths) => millionths / 1_000_000),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(weight, { minLength: 1, maxLength: 8 }), (weights) => {
         const hits = found(weights)
         const balancer = new Weighted(noRandom)
@@ -111,12 +111,12 @@ describe('a repeated cycle', () => {
     })
   }
 
-  test('gives the same turns and ends in the same state as the simple algorithm, from any start', () => {
+  test('gives the same turns and ends in the same state as the simple algorithm, from any start', async () => {
     const instances = fc.array(fc.tuple(fc.integer({ min: 1, max: 12 }), fc.integer({ min: -30, max: 30 })), {
       minLength: 1,
       maxLength: 8,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(instances, fc.integer({ min: 1, max: 400 }), (both, count) => {
         const weights = both.map(([weight]) => weight)
         const gains = both.map(([, gain]) => gain)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
   INITIAL_LIFECYCLE,
@@ -101,9 +101,9 @@ test('a second manual state replaces the first', () => {
   expect(second.manual?.reason).toBe('tested')
 })
 
-test('after any events, draining and gone are final, and a manual state shows until it is cleared or the instance ends', () => {
+test('after any events, draining and gone are final, and a manual state shows until it is cleared or the instance ends', async () => {
   const event = fc.constantFrom(...Object.values(EVENTS))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(event, { maxLength: 30 }), (events) => {
       let lifecycle = INITIAL_LIFECYCLE
       let isManual = false

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { PROBE_DEFAULTS, type ResolvedProbe } from '../../../src/registry/health/options.ts'
 import { addResult, NO_RESULTS, Probe, type Verdict } from '../../../src/registry/health/probe.ts'
@@ -210,10 +210,10 @@ test.each([
   expect(verdicts(results, rise, fall)).toBe(expected)
 })
 
-test('the verdict comes from the last long enough row of equal results', () => {
+test('the verdict comes from the last long enough row of equal results', async () => {
   const limit = fc.integer({ min: 1, max: 4 })
   const given = fc.record({ results: fc.array(fc.boolean(), { maxLength: 40 }), rise: limit, fall: limit })
-  fc.assert(
+  await fc.assert(
     fc.property(given, ({ results, rise, fall }) => {
       let streak = NO_RESULTS
       let expected: Verdict | undefined

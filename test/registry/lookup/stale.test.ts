@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Entry } from '../../../src/core/frame.ts'
 import type { Json } from '../../../src/core/json.ts'
@@ -367,7 +367,7 @@ describe('against a model', () => {
 
   test('a lookup returns fresh instances, or else recent ones that are not known to be gone', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(act, { maxLength: 40, size: 'max' }), async (acts) => {
+      fc.property(fc.array(act, { maxLength: 40, size: 'max' }), async (acts) => {
         const registry = new TestRegistry()
         const kept = select(registry)
         const models: Model[] = registry

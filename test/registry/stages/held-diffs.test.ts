@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Entry } from '../../../src/core/frame.ts'
 import type { Json } from '../../../src/core/json.ts'
@@ -127,8 +127,8 @@ describe('compared with diffs that are not held', () => {
     }
   }
 
-  test('the index and the events are the same in the end, and each event comes once and in order', () => {
-    fc.assert(
+  test('the index and the events are the same in the end, and each event comes once and in order', async () => {
+    await fc.assert(
       fc.property(fc.array(act, { maxLength: 60, size: 'max' }), (acts) => {
         const [plain, registry, held] = [new TestRegistry(), new TestRegistry(), new HeldDiffs()]
         const [known, knownLate] = [new Map<string, number>(), new Map<string, number>()]

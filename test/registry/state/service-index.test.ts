@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compare } from 'semver'
 import { expect, test } from 'vitest'
 import type { Entry } from '../../../src/core/frame.ts'
@@ -96,9 +96,9 @@ const compareVersion = (a: Entry<Json>, b: Entry<Json>): number => {
   return compare(one, two)
 }
 
-test('after any changes, a record holds exactly its instances, sorted by version', () => {
+test('after any changes, a record holds exactly its instances, sorted by version', async () => {
   let most = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const model = new Model()
       const registry = new TestRegistry()

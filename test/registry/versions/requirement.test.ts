@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Range } from 'semver'
 import { describe, expect, test } from 'vitest'
 import { parseElixir } from '../../../src/registry/versions/elixir.ts'
@@ -46,9 +46,9 @@ const range = fc
   .filter((text) => parseVersion(text.trim()) === undefined && parseElixir(text) === undefined)
 
 describe('npm ranges', () => {
-  test(`${RUNS} random versions and ranges match as in node-semver, with and without pre-releases`, () => {
+  test(`${RUNS} random versions and ranges match as in node-semver, with and without pre-releases`, async () => {
     let matched = 0
-    fc.assert(
+    await fc.assert(
       fc.property(version, range, fc.boolean(), (v, r, includePrerelease) => {
         let expected: boolean | 'unreadable' = 'unreadable'
         try {

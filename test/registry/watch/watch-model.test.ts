@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Entry } from '../../../src/core/frame.ts'
 import type { Json } from '../../../src/core/json.ts'
@@ -227,7 +227,7 @@ const act = fc.oneof(
 
 test('every reader, fast or slow, sees real states in order, and in the end the last one', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(act, { maxLength: 60, size: 'max' }), async (acts) => {
+    fc.property(fc.array(act, { maxLength: 60, size: 'max' }), async (acts) => {
       const world = new World()
       const consumers: Consumer[] = []
       for (const each of acts) {

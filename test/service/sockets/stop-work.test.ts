@@ -8,7 +8,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
-import { deferred } from '../../../src/base/deferred.ts'
 import { httpHandler, serveHttp } from '../../../src/http/index.ts'
 import { createRegistry } from '../../../src/index.ts'
 import { serveProxy } from '../../../src/calls/proxy/index.ts'
@@ -145,7 +144,7 @@ describe('a handler of serve', () => {
     ['whose caller has gone', (work) => work],
     ['that returns a thenable', (work) => thenable(work)],
   ])('%s ends before after', async (_, handle) => {
-    const work = deferred()
+    const work = Promise.withResolvers()
     const offered = await offer((_, response) => handle(work.promise, response))
     const { swept } = await untilSwept(offered.port)
     await leave(offered)
@@ -160,7 +159,7 @@ describe('a handler of serve', () => {
   })
 
   test.each(['close', 'unregister'])('also ends before after if %s came first', async (first) => {
-    const work = deferred()
+    const work = Promise.withResolvers()
     const offered = await offer(() => work.promise)
     await leave(offered)
     if (first === 'close') await offered.registry.close()
@@ -194,7 +193,7 @@ describe('a handler of serve', () => {
   })
 
   test('is counted once in the log, also if the registry has two servers', async () => {
-    const work = deferred()
+    const work = Promise.withResolvers()
     onTestFinished(() => work.resolve())
     const { registry, port, warnings } = await offer((_, response) => (response.end(), work.promise))
     await serve(registry, { ...BILLING, name: 'Mail' }, ignore)
@@ -204,7 +203,7 @@ describe('a handler of serve', () => {
   })
 
   test('does not hold up a close() without after', async () => {
-    const work = deferred()
+    const work = Promise.withResolvers()
     onTestFinished(() => work.resolve())
     const { registry, port } = await offer((_, response) => (response.end(), work.promise))
     await text(await ask(port))
@@ -237,7 +236,7 @@ describe('a handler of serve', () => {
   })
 
   test('that answered over graceMs ago is still work', async () => {
-    const work = deferred()
+    const work = Promise.withResolvers()
     onTestFinished(() => work.resolve())
     const { registry, port, warnings } = await offer((_, response) => (response.end(), work.promise))
     await text(await ask(port))
@@ -259,7 +258,7 @@ describe('a handler of serve', () => {
     ['below 50 other functions', (stop) => nested(50, stop)],
     ['only later', (stop, stopped = stop()) => sleep(100).then(() => stopped)],
   ])('that awaits the stop %s does not hold it up, but the others do', async (_, wait) => {
-    const [work, stopped] = [deferred(), deferred()]
+    const [work, stopped] = [Promise.withResolvers(), Promise.withResolvers()]
     const settings = () => [Error.stackTraceLimit, Reflect.get(Error, 'prepareStackTrace') as unknown]
     const before = settings()
     const { registry, port, server } = await offer(async ({ url }, response) => {
@@ -277,7 +276,7 @@ describe('a handler of serve', () => {
   })
 
   test('that awaits another serve during the stop does not hold it up', async () => {
-    const ready = deferred<boolean>()
+    const ready = Promise.withResolvers<boolean>()
     const { registry, port, warnings } = await offer(async (_, response) => {
       response.end()
       void registry.shutdown(QUICK)
@@ -288,7 +287,7 @@ describe('a handler of serve', () => {
   })
 
   test('that begins the stop without awaiting it is work like any other', async () => {
-    const work = deferred()
+    const work = Promise.withResolvers()
     const { registry, port, server } = await offer(async (_, response) => {
       response.end()
       void registry.shutdown(QUICK)
@@ -314,7 +313,7 @@ describe('a handler of serve', () => {
     ['before', 0],
     ['after', 1],
   ])('that awaits close() %s its response does not wait for itself', async (when, afterCount) => {
-    const [after, seen] = [vi.fn(), deferred<number>()]
+    const [after, seen] = [vi.fn(), Promise.withResolvers<number>()]
     const { registry, port, warnings } = await offer(async (_, response) => {
       if (when === 'after') response.end()
       await registry.close()
@@ -361,7 +360,7 @@ describe('a proxy', () => {
   test('accepts while until runs, and then sends a large response to its end', async () => {
     const { registry, port, warnings } = await proxyTo((_, response) => response.end(LARGE))
     const { swept } = await untilSwept(port)
-    const response = deferred<http.IncomingMessage>()
+    const response = Promise.withResolvers<http.IncomingMessage>()
     const stopped = registry.shutdown({ ...QUICK, until: async () => response.resolve(await ask(port)) })
     await swept
     expect(await buffer(await response.promise)).toHaveLength(LARGE.length)
@@ -396,7 +395,7 @@ describe('a proxy', () => {
   })
 
   test('stops accepting at half of graceMs if a request of the drain is still waiting for its answer', async () => {
-    const answer = deferred()
+    const answer = Promise.withResolvers()
     const { registry, port, warnings } = await proxyTo(
       (_, response) => void answer.promise.then(() => response.end('paid')),
     )

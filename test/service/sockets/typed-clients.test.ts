@@ -1,5 +1,5 @@
 import { text } from 'node:stream/consumers'
-import { createTRPCClient, httpLink } from '@trpc/client'
+import { createTRPCClient, httpLink, routerType } from '@trpc/client'
 import { initTRPC } from '@trpc/server'
 import { createHTTPHandler } from '@trpc/server/adapters/standalone'
 import { Hono } from 'hono'
@@ -12,7 +12,8 @@ import { addServer, localRegistry, LONG_MS } from '../../calls/http/servers.ts'
 
 const WEB = { name: 'Web', version: '1.1.0', functions: { 'pay/0': {}, 'refund/0': {} }, timeoutMs: LONG_MS }
 
-const trpcOf = (client) => createTRPCClient<Router>({ links: [httpLink({ url: client.url, fetch: client })] })
+const trpcOf = (client) =>
+  createTRPCClient({ router: routerType<Router>(), links: [httpLink({ url: client.url, fetch: client })] })
 
 test('tRPC: during a rollout that adds a procedure, no call fails', async () => {
   const registry = await localRegistry()

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Leaves } from '../../../src/tracker/trust/leaves.ts'
 import { LEAF_BYTES } from '../../../src/wire/hash.ts'
@@ -49,8 +49,8 @@ const steps = fc.array(
   { maxLength: 20 },
 )
 
-test('after any snapshots and deltas, the digest is that of all live entries', () => {
-  fc.assert(
+test('after any snapshots and deltas, the digest is that of all live entries', async () => {
+  await fc.assert(
     fc.property(steps, (steps) => {
       let leaves = Leaves.none
       let model: Change = new Map()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Json } from '../../../src/core/json.ts'
 import { Replica } from '../../../src/core/replica.ts'
@@ -48,12 +48,12 @@ test('a head is signed again only if it says something new', () => {
   }
 })
 
-test('every receiver gets the digest that the owner signed, after any writes and new incarnations', () => {
+test('every receiver gets the digest that the owner signed, after any writes and new incarnations', async () => {
   const step = fc.record({
     action: fc.constantFrom('create', 'create', 'update', 'remove', 'sign', 'sign', 'reincarnate'),
     at: fc.nat(),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), fc.constantFrom(1, 4_096), (steps, logLimit) => {
       const { replica, writer, ownHead } = create(logLimit)
       const copy = new Replica<Json>()

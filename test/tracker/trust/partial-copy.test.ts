@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { NO_HEAD } from '../../../src/core/owner-state.ts'
 import { Replica } from '../../../src/core/replica.ts'
@@ -52,8 +52,8 @@ const step = fc.record({
   hasStubs: fc.boolean(),
 })
 
-test('a copy has all services, never overrates what it lacks, and is whole again after a late snapshot', () => {
-  fc.assert(
+test('a copy has all services, never overrates what it lacks, and is whole again after a late snapshot', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 40 }), (steps) => {
       const { writer, holdings, budget, sent, put, receive, owned, held } = pair()
       const bytesOf = (writes: ReturnType<typeof held>) => limitedBytes(usageOf(writes).size)

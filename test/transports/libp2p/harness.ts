@@ -12,7 +12,6 @@ import {
   type Libp2pTransportOptions,
 } from '../../../src/transports/libp2p/options.ts'
 import { fromLibp2p } from '../../../src/transports/libp2p/index.ts'
-import { providePromiseWithResolvers } from '../../../src/transports/libp2p/stack/polyfill.ts'
 import { Libp2pTransport } from '../../../src/transports/libp2p/transport.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 
@@ -26,7 +25,6 @@ type Key3 = Awaited<ReturnType<typeof libp2p3.generateKeyPair>>
 
 /** The default transport on libp2p 2, with access to its node. */
 export async function createV2(options: Libp2pTransportOptions = {}): Promise<TestTransport> {
-  providePromiseWithResolvers()
   const mesh = resolveMeshOptions({ cluster: CLUSTER, ...options })
   const origin = await createDefaultNode(resolveNodeOptions(options), mesh)
   return { transport: new Libp2pTransport(origin, mesh), node: origin.stack.node }

@@ -1,6 +1,5 @@
 import { Client, credentials, Metadata, Server, status, type sendUnaryData } from '@grpc/grpc-js'
 import { expect, onTestFinished, test } from 'vitest'
-import { deferred } from '../../../../src/base/deferred.ts'
 import { CHANNEL_OPTIONS, registerResolver } from '../../../../src/calls/grpc/index.ts'
 import { createRegistry } from '../../../../src/index.ts'
 import { serve } from '../../../../src/service/index.ts'
@@ -47,7 +46,7 @@ test.each([
   [100, status.CANCELLED, [expect.stringContaining('cuts 1 gRPC server, with any open calls')]],
 ])('a stop with graceMs %i ends a running call with %s', async (graceMs, result, lines) => {
   const { call, offer } = await startCaller()
-  const accepted = deferred<sendUnaryData<string>>()
+  const accepted = Promise.withResolvers<sendUnaryData<string>>()
   const { registry, warnings } = await offer((_, answer) => accepted.resolve(answer))
   const [calling, answer] = [call(), await accepted.promise]
   const until = () => graceMs === LONG_MS && setImmediate(answer, null, 'paid')

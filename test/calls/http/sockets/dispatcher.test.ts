@@ -4,14 +4,17 @@ import { request, upgrade, type Dispatcher } from 'undici'
 import { expect, test } from 'vitest'
 import { dispatcher } from '../../../../src/calls/http/index.ts'
 import { addServer, hangs, localRegistry, says } from '../servers.ts'
-import { runWith, UNDICI_PACKAGES } from '../undici-packages.ts'
+import { runScript } from '../run-script.ts'
 
-test.each(UNDICI_PACKAGES)('every kind of client works with the package %s', async (undici) => {
-  expect(await runWith(undici, 'every-client')).toEqual({
+test('every kind of client works', async () => {
+  expect(await runScript('every-client')).toEqual({
     request: 5_000_000,
     stream: 5_000_000,
     'fetch of undici': 5_000_000,
     'fetch of Node': 5_000_000,
+    'request of undici 7': 5_000_000,
+    'fetch of undici 7': 5_000_000,
+    'upgrade of undici 7': 'hello',
     composed: '/y',
     with: 'ROLLCALL_CALL_NOVERSION',
     retry: 200,

@@ -106,7 +106,7 @@ test.each([
 ])('the log counts what graceMs cuts over %s, and says what to do', async (scheme, create) => {
   const server = (await create()).on(
     'request',
-    ({ url }, response) => url === '/stream' && response.write('a'),
+    ({ url }, response: http.ServerResponse) => url === '/stream' && response.write('a'),
   )
   new WebSocketServer({ server }).on('connection', ignore)
   const { registry, port, warnings } = await offer(server)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Explanation, LookupOptions } from '../../../../src/registry/api/lookups.ts'
 import type { RegistrationHandle } from '../../../../src/registry/registration/handle.ts'
@@ -114,7 +114,7 @@ function observe(registry: Registry, [name, requirement, options]: (typeof QUERI
 
 test('why tells what lookups really returned at each moment, or that it does not know', async () => {
   const covered = new Set<string>()
-  const property = fc.asyncProperty(scenarios, async ({ seed, maxJournalBytes, moves }) => {
+  const property = fc.property(scenarios, async ({ seed, maxJournalBytes, moves }) => {
     using net = new SimulatedNetwork({ seed })
     const options = { downPeriodMs: 9_000, permdownPeriodMs: 30_000, flapLimit: 1, outlierErrors: 1 }
     const [first, ...others] = await cluster(4, { net, flush: 'eager', maxJournalBytes, ...options })

@@ -120,7 +120,7 @@ test.each([true, false])(
     await new Promise((resolve) => session.ping(resolve))
     expect(isToldToLeave).toBe(false)
     if (sendsMore) {
-      server.once('stream', (next) => next.respond({}, { endStream: true }))
+      server.once('stream', (next: http2.ServerHttp2Stream) => next.respond({}, { endStream: true }))
       await Promise.all([text(session.request()), told])
     }
     stream.respond()

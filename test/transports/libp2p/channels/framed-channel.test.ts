@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events'
 import { multiaddr } from '@multiformats/multiaddr'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { RollcallError } from '../../../../src/base/errors.ts'
 import type { ByteStream } from '../../../../src/transports/libp2p/channels/framed-channel.ts'
@@ -87,7 +87,7 @@ describe('messages', () => {
 
   test('are read correctly from pieces of any size', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 8 }),
         fc.array(fc.integer({ min: 1, max: 100 }), { minLength: 1 }),
         async (messages, cuts) => {

@@ -10,11 +10,8 @@ import type { RollcallError } from '../../../../src/base/errors.ts'
 import { fromLibp2p, libp2pTransport, swarmKey } from '../../../../src/transports/libp2p/index.ts'
 import type { Libp2pNode } from '../../../../src/transports/libp2p/index.ts'
 import { startFailure } from '../../../../src/transports/libp2p/stack/node-lifecycle.ts'
-import { providePromiseWithResolvers } from '../../../../src/transports/libp2p/stack/polyfill.ts'
 import * as libp2p3 from '../../../libp2p3/index.ts'
 import { bytes, createV2, createV3Node, pubsubOf, Recorder, SMALL_GOSSIP, until } from '../harness.ts'
-
-providePromiseWithResolvers()
 
 const cleanups: (() => unknown)[] = []
 afterEach(async () => {
