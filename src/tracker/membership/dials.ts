@@ -1,4 +1,4 @@
-import PQueue from 'p-queue'
+import pLimit, { type LimitFunction } from 'p-limit'
 import type { Finding } from '../../core/dial-verdict.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { DialMode } from '../../core/life/evidence.ts'
@@ -15,7 +15,7 @@ export class Dials {
   readonly #transport: Transport
   /** By incarnation, because a dial from before a restart says nothing about the new process. */
   readonly #queued = new Map<string, Promise<Finding>>()
-  readonly #queue = new PQueue({ concurrency: MAX_DIALS })
+  readonly #queue: LimitFunction = pLimit(MAX_DIALS)
 
   constructor(transport: Transport) {
     this.#transport = transport
@@ -27,9 +27,9 @@ export class Dials {
     const dial = (): Promise<Finding> => this.#transport.checkAlive(node, mode === 'port')
     if (mode !== 'queued') return dial()
     const key = `${node}/${lastBeat.incarnation}`
-    if (!this.#queued.has(key) && this.#queue.size < MAX_WAITING) {
+    if (!this.#queued.has(key) && this.#queue.pendingCount < MAX_WAITING) {
       const run = (): Promise<Finding> => dial().finally(() => this.#queued.delete(key))
-      this.#queued.set(key, this.#queue.add(run))
+      this.#queued.set(key, this.#queue(run))
     }
     return this.#queued.get(key)
   }

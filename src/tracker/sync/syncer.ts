@@ -1,4 +1,4 @@
-import PQueue from 'p-queue'
+import pLimit, { type LimitFunction } from 'p-limit'
 import { isError } from '../../base/realms.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Membership } from '../../core/membership.ts'
@@ -77,7 +77,7 @@ export class Syncer {
   readonly #heard: SyncerParts['heard']
   readonly #synced: SyncerParts['synced']
   readonly #abort = new AbortController()
-  readonly #incoming: PQueue
+  readonly #incoming: LimitFunction
   /** Number of syncs accepted from each peer, waiting ones included. */
   readonly #accepted = new Map<NodeId, number>()
   readonly #connectTimers = new Map<NodeId, Timer>()
@@ -98,7 +98,7 @@ export class Syncer {
     this.#synced = synced
     this.#joined = joined
     this.#isReleased = isReleased
-    this.#incoming = new PQueue({ concurrency: options.maxConcurrentSyncs })
+    this.#incoming = pLimit(options.maxConcurrentSyncs)
     this.#gaps = new Gaps(options, {
       isBehind: (owner) => known.isBehind(owner) || known.holdings.wanted.has(owner),
       isReturning: (owner) =>
@@ -184,7 +184,7 @@ export class Syncer {
   /** Runs a sync that a peer started. */
   async accept(peer: NodeId, channel: Channel): Promise<void> {
     const ofPeer = this.#accepted.get(peer) ?? 0
-    if (this.#incoming.size >= MAX_WAITING || ofPeer >= MAX_PER_PEER) {
+    if (this.#incoming.pendingCount >= MAX_WAITING || ofPeer >= MAX_PER_PEER) {
       channel.abort(new RollcallError('ROLLCALL_SYNC_FAILED', 'too many syncs are waiting'))
       return
     }
@@ -192,7 +192,7 @@ export class Syncer {
     // Both sides of a sync do the same, so this node need not start one for the connection.
     this.#cancelConnectTimer(peer)
     this.#loop.delete(peer, 'connect')
-    await this.#incoming.add(() => {
+    await this.#incoming(() => {
       this.counts.byCause.incoming.begun++
       return this.#run(peer, channel, 'incoming')
     })

@@ -6,19 +6,19 @@ import { StubTransport } from '../stub-transport.ts'
 const member = (node: string, incarnation = 1) =>
   newMember(node, { incarnation, beat: 1, promiseMs: 1, heardAt: 0 })
 
-test('invented nodes cannot make a dial wait for minutes, or delay the dial after a hint', () => {
+test('invented nodes cannot make a dial wait for minutes, or delay the dial after a hint', async () => {
   const transport = new StubTransport()
   const checkAlive = vi.spyOn(transport, 'checkAlive').mockReturnValue(new Promise(() => undefined))
   const dials = new Dials(transport)
   for (let n = 0; n < 1_000; n++) void dials.dial(member(`invented ${n}`), 'queued')
-  expect(checkAlive).toHaveBeenCalledTimes(16)
+  await expect.poll(() => checkAlive).toHaveBeenCalledTimes(16)
   expect(dials.dial(member('real'), 'queued')).toBeUndefined()
   void dials.dial(member('real'), 'port')
   expect(checkAlive).toHaveBeenLastCalledWith('real', true)
 })
 
 test('all queued dials get their turn, and only those of one incarnation share it', async () => {
-  // The fake timers of Jest do this. From version 9 on, p-queue then starts no waiting task.
+  // The fake timers of Jest do this. p-queue then starts no waiting task.
   vi.stubGlobal('queueMicrotask', () => undefined)
   onTestFinished(() => void vi.unstubAllGlobals())
   const transport = new StubTransport()
