@@ -95,7 +95,7 @@ export class AttemptHandler implements Handler {
       const { location } = headers
       const passed =
         typeof location === 'string' ? { ...headers, location: owner.locationFor(location) } : headers
-      // Early versions of undici 7 give no raw headers, and a newer `fetch` reads only those.
+      // `fetch` reads only the raw headers.
       owner.rawHeaders = (passed === headers ? rawHeaders : undefined) ?? rawHeadersOf(passed)
       this.#caller.onResponseStart?.(owner, status, passed, statusText)
     })
@@ -127,7 +127,7 @@ export class AttemptHandler implements Handler {
   }
 
   onResponseError(_: Controller, error: NodeJS.ErrnoException): void {
-    // A 204 or 304 has no body, but may have a `Content-Length`. undici 7 then reports a missing body as an error,
+    // A 204 or 304 has no body, but may have a `Content-Length`. undici then reports a missing body as an error,
     // although the response is complete.
     if (this.#status === 304 || this.#status === 204) {
       this.onResponseEnd({}, {})

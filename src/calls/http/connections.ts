@@ -27,7 +27,7 @@ const closes = new WeakMap<Error, Close>()
 export function closeOf(error: NodeJS.ErrnoException): Close | undefined {
   if (error.message.endsWith('NGHTTP2_REFUSED_STREAM')) return 'refused'
   if (!error.message.endsWith('"GOAWAY" frame received with code 0')) return closes.get(error)
-  // At GOAWAY, undici 8 fails only the requests that were not accepted. undici 7 fails all, with the code of a socket error.
+  // At GOAWAY, undici fails only the requests that were not accepted. Before 8.2 it fails all, with the code of a socket error.
   return error.code === 'UND_ERR_INFO' ? 'refused' : 'idle'
 }
 
@@ -87,7 +87,7 @@ export function openPool(
   }
 }
 
-/** The `Pool` of undici 7 does not pass the option `useH2c` on to its connections. */
+/** Before undici 8.2, a `Pool` does not pass the option `useH2c` on to its connections. */
 const withH2c = (options: Pool.Options & { readonly useH2c?: boolean }): Pool.Options =>
   options.useH2c === true && typeof options.connect !== 'function'
     ? { ...options, connect: { ...options.connect, useH2c: true } as never }

@@ -56,7 +56,10 @@ export class ServiceDispatcher extends Dispatcher {
   }
 
   override dispatch(options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
-    const request = withOneLength(options)
+    // `request` of undici 7 leaves its option `dispatcher` in here, and undici 8 refuses that.
+    const request = withOneLength(
+      'dispatcher' in options ? ({ ...options, dispatcher: undefined } as never) : options,
+    )
     const modern = modernHandler(handler)
     return this.route.send(request, modern) !== undefined || this.parts.caller.sendToHost(request, modern)
   }

@@ -30,7 +30,6 @@ const USUAL_VALUES: Readonly<Record<string, readonly unknown[]>> = {
 const DEFAULT_HEADERS = {
   accept: '*/*',
   'accept-language': '*',
-  'sec-fetch-mode': 'cors',
   'user-agent': 'node',
   'accept-encoding': 'gzip, deflate',
 } as const
@@ -128,7 +127,7 @@ async function encodeForm(form: FormData): Promise<Encoded> {
   }
   const encoded = new (platformResponse())(marked)
   const all = await encoded.text()
-  // A form without files is sent as a text, because Node 24.16 never frees a `Blob` that it has read as a stream.
+  // A text is cheaper to send than a `Blob`.
   const body =
     files.length === 0 ? all : new Blob(all.split(mark).flatMap((text, at) => [text, files[at] ?? '']))
   return [body, encoded.headers.get('content-type') ?? '']

@@ -13,7 +13,7 @@ let loaded: Package | undefined
  */
 export const undici = (): Package => (loaded ??= checked(loadPackage('undici', 8, loader.attempt) as Package))
 
-/** Version 7 drops accepted requests at a GOAWAY, and up to 7.24 a chunked response that breaks off can look complete. */
+/** Version 7 has other handlers, and up to 7.24 a chunked response that breaks off can look complete. */
 function checked(module: Package): Package {
   // This class is new in version 8.
   if ('Dispatcher1Wrapper' in module) return module

@@ -83,6 +83,8 @@ test('a request to an ordinary host may have a frozen handler', async () => {
     const handler: Dispatcher.DispatchHandler = {
       onRequestStart() {},
       onResponseStart: (_, code) => resolve(code),
+      onResponseData() {},
+      onResponseEnd() {},
       onResponseError: (_, error) => reject(error),
     }
     const origin = `http://${handle.instance.address}`

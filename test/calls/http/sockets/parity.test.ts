@@ -21,18 +21,20 @@ const digestOf = (bytes: Uint8Array | string) =>
 async function compare(answer: Answer, story: (send: Send, requests: IncomingMessage[]) => Promise<unknown>) {
   const registry = await localRegistry({ outlierErrors: Infinity })
   const seen: unknown[] = []
+  const results = []
   const { handle, requests } = await addServer(registry, async (request, response) => {
     const { method, url, headersDistinct, rawHeaders } = request
     const body = (await buffer(request)).toString('latin1')
     // The boundary of a form is random.
     const [, boundary = '\0\0\0'] = /boundary=(.*)/.exec(request.headers['content-type'] ?? '') ?? []
+    // `fetch` sends this header to loopback, but not to a name like that of a service.
+    if (results.length === 0) delete headersDistinct['sec-fetch-mode']
     const headers = JSON.stringify(Object.entries(headersDistinct).sort()).replaceAll(boundary, '')
     const names = rawHeaders.filter((text, at) => at % 2 === 0 && /^x-/i.test(text)).sort()
     seen.push({ method, url, headers, names, body: digestOf(body.replaceAll(boundary, '')) })
     response.sendDate = false
     return answer(request, response)
   })
-  const results = []
   for (const [origin, client] of [
     [`http://${handle.instance.address}`, fetch],
     ['http://web.rollcall', createFetch(registry, { domain: 'rollcall' })],
