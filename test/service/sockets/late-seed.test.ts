@@ -25,6 +25,9 @@ test.concurrent.for([
   const registry = await createRegistry({ cluster: CLUSTER, join: address })
   onTestFinished(() => registry.close())
   await expect.poll(() => dialOf(registry)?.nextInMs, { timeout: 90_000 }).toBeGreaterThan(4_000)
+  // A seed that has refused a dial a moment ago is left to the next round of the search.
+  const { nextInMs } = dialOf(registry)
+  await expect.poll(() => dialOf(registry).nextInMs).toBeLessThan(nextInMs - 200)
   const seed = await createRegistry({ cluster: CLUSTER, listen: address })
   onTestFinished(() => seed.close())
   await serve(seed, BILLING, paid)
