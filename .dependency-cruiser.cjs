@@ -69,7 +69,7 @@ module.exports = {
       '^src/core/',
       '^src/wire/',
       '^(node:)?(events|net|child_process|v8|worker_threads)$',
-      '^node_modules/p-queue/',
+      '^node_modules/p-limit/',
     ]),
     only('registry/health', ['^(node:)?(events|https?|net|tls)$']),
     only(
@@ -77,7 +77,7 @@ module.exports = {
       [
         '^src/core/',
         '^src/tracker/',
-        '^(node:)?(diagnostics_channel|events|http|net|tls)$',
+        '^(node:)?(async_hooks|diagnostics_channel|events|http|net|tls)$',
         '^node_modules/(@types/)?semver/',
       ],
       'health',

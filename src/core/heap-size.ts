@@ -1,7 +1,7 @@
 import type { Frame, Write } from './frame.ts'
 import type { Json, JsonObject } from './json.ts'
 
-// Measured on Node 20: an entry without its meta, an empty object or array, and any other value.
+// Measured bytes of an entry without its meta, an empty object or array, and any other value.
 export const ENTRY_BYTES = 250
 const OBJECT_BYTES = 64
 const VALUE_BYTES = 16

@@ -14,18 +14,10 @@ export const aboveLimit = (message: string): RollcallError =>
 export const unknownKind = (message: string): RollcallError =>
   new RollcallError('ROLLCALL_MESSAGE_UNKNOWN', message)
 
-const utf8 = new TextDecoder('utf-8', { ignoreBOM: true })
-const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/**
- * Decodes UTF-8 and throws on invalid bytes. Replacing them could turn two different names into one.
- *
- * The strict decoder takes four times as long (Node 20), so it checks only texts that contain a replacement character.
- */
-function decodeUtf8(bytes: Uint8Array): string {
-  const text = utf8.decode(bytes)
-  return text.includes('\ufffd') ? strictUtf8.decode(bytes) : text
-}
+/** Throws on invalid bytes. Replacing them could turn two different names into one. */
+const decodeUtf8 = (bytes: Uint8Array): string => utf8.decode(bytes)
 
 /** A varint of up to this length has at most 28 bits. */
 const SHORT_VARINT_BYTES = 4

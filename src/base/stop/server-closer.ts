@@ -187,12 +187,7 @@ export class ServerCloser implements Participant {
     let connection = this.#connections.get(socket)
     if (connection === undefined) {
       this.#connections.set(socket, (connection = { openedAt: performance.now(), responses: new Set() }))
-      const { responses } = connection
-      socket.on('close', () => {
-        this.#connections.delete(socket)
-        // On Node 20, a response that waits behind an earlier one gets no event.
-        for (const response of responses) this.#hooks.onResponseClose?.(response)
-      })
+      socket.on('close', () => this.#connections.delete(socket))
     }
     return connection
   }
@@ -227,7 +222,7 @@ export class ServerCloser implements Participant {
     else stream.on('close', () => this.#phase === 'closing' && this.#closeIfIdle(session))
   }
 
-  /** At GOAWAY, undici 7 drops the requests that the server has accepted. So a session gets it only after its last stream. */
+  /** At GOAWAY, undici before 8.2 drops the accepted requests. So a session gets it only after its last stream. */
   #closeIfIdle(session: Http2Session | undefined): void {
     for (const stream of this.#streams) if (stream.session === session) return
     session?.close()

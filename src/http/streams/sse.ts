@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 
-/** Bytes written to a connection at a time: the default `highWaterMark` of a stream in Node 20. */
+/** Bytes written to a connection at a time. */
 export const CHUNK_BYTES = 16_384
 
 /** Position in a stream of events. */

@@ -315,7 +315,7 @@ export class RegistrationHandle implements AsyncDisposable {
     options: object,
     inspect: (value: unknown, options: object) => string,
   ): string {
-    // Node 20 also calls this on a proxy of the object.
+    // Node also calls this on a proxy of the object.
     if ((depth !== null && depth < 0) || !(#entry in this)) return '[RegistrationHandle]'
     const { name, version, address, state, reason } = this.instance
     const fields = Object.entries({ name, version, address, state, reason, active: this.active })

@@ -115,7 +115,7 @@ const listenTo =
     return () => void source.off(event, callback)
   }
 
-/** An `error` always ends a standard WebSocket, and Node 22 sends no `close` after a failed handshake. */
+/** An `error` always ends a standard WebSocket, and not every implementation sends `close` after it. */
 const listenToStandard =
   (source: EventTarget): Ending['listen'] =>
   (callback) => {

@@ -7,8 +7,8 @@ const WITH_ARRIVING = 1.75
 const LEAST_REST_BYTES = 32 * 1024 * 1024
 /** A small heap lowers that to this part of its room, which is the most services that it accepts of one owner. */
 const REST_OF_HEAP = 0.625
-/** The limit of the heap includes its young generation, in which no entry stays. It is largest on Node 24. */
-const YOUNG_BYTES = 192 * 1024 * 1024
+/** The limit of the heap includes its young generation, in which no entry stays. This is its default on Node 26. */
+const YOUNG_BYTES = 96 * 1024 * 1024
 
 /** Memory of frames that are arriving, bytes: whole entries of the application, and all the rest. */
 export interface Arriving {

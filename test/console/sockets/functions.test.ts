@@ -115,7 +115,7 @@ test('a getter of the program runs at each use, and its error fails only the lin
     },
   }
   const { path } = await open({ context })
-  // In Node 24, `vm` replaces the error by a ReferenceError.
+  // `vm` may replace the error by a ReferenceError.
   expect(await runLines(path, 'next\nnext\nnext\n')).toMatch(/^1\n2\n\w*Error: /)
   expect(await runLines(path, '6 * 7\n')).toBe('42\n')
 })

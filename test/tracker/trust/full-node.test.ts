@@ -180,10 +180,10 @@ test('a full replica has room for the snapshot of its largest owner', () => {
 })
 
 test.each([
-  [304, 38, 19],
-  [448, 64, 32],
-  [1_216, 256, 128],
-  [4_144, 512, 128],
+  [160, 20, 10],
+  [352, 64, 32],
+  [1_120, 256, 128],
+  [4_192, 512, 128],
 ])('a heap limit of %i MiB gives %i MiB to all entries, and %i MiB to one owner', (heap, all, one) => {
   expect(new MemoryBudget(512 * MIB, heap * MIB)).toMatchObject({ all: all * MIB, share: one * MIB })
 })
@@ -216,12 +216,12 @@ test('services of dead nodes take what a low limit leaves of the default, and ke
     }
     expect(a.tracker.count('room')).toBe(600)
     const spareOf = (limit: number, heap?: number) => new MemoryBudget(limit * MIB, heap).spare / MIB
-    expect([spareOf(512), spareOf(12), spareOf(12, (256 + 192) * MIB)]).toEqual([0, 500, 52])
+    expect([spareOf(512), spareOf(12), spareOf(12, (256 + 96) * MIB)]).toEqual([0, 500, 52])
   }))
 
 test('a heap of 64 MB takes no stubs of 250,000 entries, and one of 256 MB does', () => {
   const takes = (heap: number) =>
-    new MemoryBudget(512 * MIB, (heap + 192) * MIB).reserve(
+    new MemoryBudget(512 * MIB, (heap + 96) * MIB).reserve(
       { application: 0, rest: 0 },
       'rest',
       250_000 * STUB_BYTES,
