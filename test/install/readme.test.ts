@@ -19,23 +19,23 @@ test.each([
   ['npm', 'a tarball', 'npm install "$tarball'],
   ['pnpm', 'a git URL', 'pnpm add "$url'],
   ['pnpm', 'a tarball', 'pnpm add "$tarball'],
-])('%s installs from %s, and the first sample runs', async (_manager, _source, line) => {
+])('%s installs from %s, and the first sample runs', async (manager, _source, line) => {
   const folder = await emptyFolder()
-  const env = {
-    checkout: resolve('.'),
-    tarball: await pack(),
-    pnpm: resolve('node_modules/pnpm/bin/pnpm.cjs'),
-  }
-  await writeFiles(folder, { 'bin/pnpm': '#!/bin/sh\nexec node "$pnpm" "$@"\n' })
-  await shell(folder, `chmod +x bin/pnpm; PATH="$PWD/bin:$PATH"\n${commandsWith(line)}`, env)
-  expect(await shell(folder, 'npx --no -- rollcall --help')).toContain('rollcall')
+  const PATH = `${join(folder, 'bin')}:${USER_ENV.PATH}`
+  const env = { PATH, checkout: resolve('.'), tarball: await pack() }
+  await writeFiles(folder, {
+    'bin/pnpm': `#!/bin/sh\nexec node '${resolve('node_modules/pnpm/bin/pnpm.mjs')}' "$@"\n`,
+  })
+  await shell(folder, `chmod +x bin/pnpm\n${commandsWith(line)}`, env)
+  const command = manager === 'npm' ? 'npx --no -- rollcall' : 'pnpm exec rollcall'
+  expect(await shell(folder, `${command} --help`, env)).toContain('rollcall')
 
   const port = String(await freePort())
   for (const name of ['billing.mjs', 'watch.mjs', 'orders.mjs']) {
     const code = blocks.find((each) => each.startsWith(`// ${name}`))!
     await writeFiles(folder, { [name]: code.replaceAll('7400', port) })
   }
-  const ownConsoles = { XDG_RUNTIME_DIR: folder }
+  const ownConsoles = { PATH, XDG_RUNTIME_DIR: folder }
   const patience = { timeout: 60_000 }
   const billing: ChildProcess = spawn('node', ['billing.mjs'], {
     cwd: folder,
@@ -43,9 +43,7 @@ test.each([
     stdio: 'inherit',
   })
   onTestFinished(() => void billing.kill('SIGKILL'))
-  await expect
-    .poll(() => shell(folder, 'npx --no rollcall services', ownConsoles), patience)
-    .toContain('Billing')
+  await expect.poll(() => shell(folder, `${command} services`, ownConsoles), patience).toContain('Billing')
   expect(await shell(folder, 'node orders.mjs 2>&1', ownConsoles)).toBe('paid')
 
   const watch = spawn('node', ['watch.mjs'], {
@@ -58,7 +56,7 @@ test.each([
   watch.stdout.on('data', (chunk: Buffer) => (seen += chunk.toString()))
   await expect.poll(() => seen, patience).toMatch(/^up Billing 2\.1\.0\nfound 127\.0\.0\.1:\d+\n$/)
   await expect
-    .poll(() => shell(folder, "echo 'services()' | npx --no rollcall console watch", ownConsoles), patience)
+    .poll(() => shell(folder, `echo 'services()' | ${command} console watch`, ownConsoles), patience)
     .toMatch(/^Billing +2\.1\.0 .* ready /m)
 
   billing.kill('SIGTERM')

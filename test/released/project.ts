@@ -26,6 +26,7 @@ export const releasedProject = (release: string): Promise<string> =>
     const archive = join(project, 'source.tar')
     await run('git', ['archive', '--output', archive, release, 'src', 'package.json', 'tsconfig.json'])
     await run('tar', ['-xf', archive, '-C', source])
+    // It gets our packages. One that only an earlier release imports stays a development dependency, such as `p-queue`.
     await symlink(resolve('node_modules'), join(source, 'node_modules'))
     await installPackage(source, project).finally(() => rm(source, { recursive: true }))
   })
