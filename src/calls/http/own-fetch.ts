@@ -109,6 +109,9 @@ async function ask(
   }
 }
 
+/** Keeps the signal of a call alive until its body ends. `AbortSignal.any` lets that of a `Request` be collected. */
+const keptSignals = new WeakMap<AbortController, unknown>()
+
 /** A redirect has left the service. */
 async function askHost(
   route: Route,
@@ -122,6 +125,7 @@ async function askHost(
   const timer =
     route.leftMs === undefined ? undefined : setDeadline(inBackground(route.clock), expire, route.leftMs)
   const signals = AbortSignal.any(signal ? [signal, ofHead.signal] : [ofHead.signal])
+  keptSignals.set(ofBody, signal)
   const response = await route.fetchOther(url.href, {
     ...(request as RequestInit),
     redirect: 'manual',
