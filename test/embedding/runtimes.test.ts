@@ -53,6 +53,25 @@ console.log(JSON.stringify({
   aborted: await call(url, { signal: AbortSignal.abort() }).catch(({ name }) => name),
 }))`
 
+/** An older undici has set its global dispatcher. Then a caller leaves two pipelined streams. */
+const LEFT = `import { once } from 'node:events'
+import { connect } from 'node:net'
+import { createRegistry } from 'rollcall'
+import { createClient, serve } from 'rollcall/service'
+
+const [key, dispatcher] = [Symbol.for('undici.globalDispatcher.1'), { dispatch() {} }]
+globalThis[key] = dispatcher
+const service = { name: 'Billing', version: '1.0.0' }
+const registry = await createRegistry()
+createClient(registry, service)
+await serve(registry, service, (_, response) => (response.write('a'), new Promise(() => {})), { host: '127.0.0.1', port: 8080 })
+const caller = connect(8080, '127.0.0.1')
+caller.write('GET / HTTP/1.1\\r\\nHost: a\\r\\n\\r\\n'.repeat(2))
+await once(caller, 'data')
+caller.destroy()
+await registry.shutdown({ settleMs: 0, graceMs: 3_600_000 })
+console.log(globalThis[key] === dispatcher ? 'kept' : 'replaced')`
+
 describe.each(RUNTIMES)('%s', (runtime) => {
   test('runs the two services of the README', async () => {
     const machine = await startMachine({ ...recipeFiles('billing.mjs'), 'orders.mjs': ORDERS })
@@ -65,6 +84,11 @@ describe.each(RUNTIMES)('%s', (runtime) => {
     expect(['SIGTERM', 143]).toContain(
       await stopOneOfTwo(machine, `${runtime} billing.mjs`, undefined, runtime),
     )
+  })
+
+  test('keeps the dispatcher of an older undici, and does not wait for a caller that has left', async () => {
+    const machine = await startMachine({ 'left.mjs': LEFT })
+    expect(await machine.run(`timeout -s KILL 60 ${runtime} left.mjs`)).toBe('kept')
   })
 
   test('exchanges large entries and calls with Node, and serves the proxy, the HTTP API and the console', async () => {

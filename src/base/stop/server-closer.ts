@@ -13,8 +13,10 @@ export const KEEP_ALIVE_MS = 75_000
 
 /** How often a closing server looks for idle connections, ms. */
 const SWEEP_MS = 50
-/** The first request of a younger connection may be on its way, ms. Bun before 1.5 counts no bytes, so all would look unused. */
-const FIRST_BYTE_MS = 'bun' in process.versions ? Infinity : 500
+/** The first request of a younger connection may be on its way, ms. */
+const FIRST_BYTE_MS = 500
+/** Bun before 1.5 counts no bytes, so all connections would look unused. */
+const COUNTS_BYTES = !('bun' in process.versions)
 
 /** With the methods that only a server for HTTP/1 has. */
 type AnyServer = Server & { closeAllConnections?: () => void; closeIdleConnections?: () => void }
@@ -147,10 +149,11 @@ export class ServerCloser implements Participant {
   }
 
   readonly #sweep = (): void => {
-    const standsIn = this.#hasFalseIdle()
-    if (!standsIn) this.#server.closeIdleConnections?.()
+    if (!this.#hasFalseIdle()) this.#server.closeIdleConnections?.()
+    // A new connection delays that only briefly, but a response may take long to be sent.
+    const standsIn = this.#responses().some(isBeingSent)
     for (const [socket, connection] of this.#connections) {
-      const isUnused = socket.bytesRead === 0 && !isNew(connection)
+      const isUnused = COUNTS_BYTES && socket.bytesRead === 0 && !isNew(connection)
       const isIdle = connection.responses.size === 0 && socket.bytesRead === connection.idleAtBytes
       // Node's method knows better, for example of a request that has arrived in part. So this only stands in for it.
       if (isUnused || (standsIn && isIdle)) socket.destroy()
@@ -187,7 +190,12 @@ export class ServerCloser implements Participant {
     let connection = this.#connections.get(socket)
     if (connection === undefined) {
       this.#connections.set(socket, (connection = { openedAt: performance.now(), responses: new Set() }))
-      socket.on('close', () => this.#connections.delete(socket))
+      const { responses } = connection
+      socket.on('close', () => {
+        this.#connections.delete(socket)
+        // On Deno, a response that waits behind an earlier one gets no event.
+        for (const response of responses) this.#hooks.onResponseClose?.(response)
+      })
     }
     return connection
   }

@@ -100,6 +100,22 @@ test('a request is answered that comes just after the stop, or that takes long t
   await stopped
 })
 
+test('a pipelined request that has arrived in part is answered, also beside a new connection', async () => {
+  const server = http.createServer((_, response) => response.end('paid'))
+  const { registry, port } = await offer(server)
+  const caller = plain(port).on('error', ignore)
+  caller.write('GET / HTTP/1.1\r\nHost: a\r\n\r\nGET / HTTP/1.1\r\n')
+  await once(caller, 'data')
+  const answer = text(caller)
+  const unused = plain(port).resume()
+  await once(server, 'connection')
+  const stopped = registry.shutdown(QUICK)
+  await once(unused, 'close')
+  caller.write('Host: a\r\n\r\n')
+  expect(await answer).toMatch(/paid$/)
+  await stopped
+})
+
 test.each([
   ['http', () => http.createServer()],
   ['https', async () => https.createServer(await makeCertificate())],
