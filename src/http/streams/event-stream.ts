@@ -35,7 +35,7 @@ interface Sending {
 export class EventStream {
   readonly #socket: Socket
   readonly #response: ServerResponse
-  readonly #closeListeners: ((stream: EventStream) => void)[] = []
+  #closeListeners: readonly ((stream: EventStream) => void)[] = []
   #closed = false
   #sending: Sending | undefined
   #missedHeartbeats = 0
@@ -61,7 +61,8 @@ export class EventStream {
 
   /** The listener is called once, when the connection has ended. */
   onClose(listener: (stream: EventStream) => void): void {
-    this.#closeListeners.push(listener)
+    // `push` would reserve room for 16 more in each of thousands of streams.
+    this.#closeListeners = this.#closeListeners.concat(listener)
   }
 
   /**
@@ -114,10 +115,10 @@ export class EventStream {
       this.#sending = undefined
       sending.done()
     } else if (sending.turns === undefined) this.#writeChunk()
-    else sending.turns.run(this.#writeChunk)
+    else sending.turns.run(() => this.#writeChunk())
   }
 
-  readonly #writeChunk = (): void => {
+  #writeChunk(): void {
     const sending = this.#sending
     if (sending === undefined) return
     const chunk = sending.bytes.subarray(sending.at, (sending.at += CHUNK_BYTES))
