@@ -1,9 +1,8 @@
 import { once } from 'node:events'
-import { createServer, type Server } from 'node:net'
+import { createServer, type AddressInfo, type Server } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
 import { kindOf } from '../../../src/base/this-host.ts'
 import { libp2pTransport, type Libp2pTransportOptions } from '../../../src/transports/libp2p/index.ts'
-import { freePort } from '../../support/free-port.ts'
 import { delay, Recorder } from '../../transports/libp2p/harness.ts'
 import { fakePeers } from '../../transports/libp2p/storage/state-peers.ts'
 
@@ -24,11 +23,11 @@ async function startTargets(openMs: number): Promise<{ addresses: string[]; conn
   )
   const addresses: string[] = []
   for (const server of servers) {
-    // The system could choose the port of a node that was killed, and other tests may still dial that one.
-    const port = await freePort()
-    await once(server.listen(port, '127.0.0.1'), 'listening')
+    // On 127.0.0.1, other tests dial ranges of free ports, and the ports of nodes that were killed.
+    await once(server.listen(0, '127.0.0.2'), 'listening')
+    const { port } = server.address() as AddressInfo
     cleanups.push(() => server.close())
-    addresses.push(`/ip4/127.0.0.1/tcp/${port}`)
+    addresses.push(`/ip4/127.0.0.2/tcp/${port}`)
   }
   return { addresses, connections: () => connections }
 }
