@@ -75,6 +75,16 @@ test.each([
   expect(warnings).toEqual([])
 })
 
+test('a new connection has half a second for its first request', async () => {
+  const server = http.createServer()
+  const { registry, port } = await offer(server)
+  const openedAt = performance.now()
+  const closedAt = once(plain(port).resume(), 'close').then(() => performance.now())
+  await once(server, 'connection')
+  await registry.shutdown(QUICK)
+  expect((await closedAt) - openedAt).toBeGreaterThanOrEqual(500)
+})
+
 test('an unused connection does not hold up the stop of a proxy', async () => {
   const { registry, warnings } = await start()
   const { url } = await serveProxy(registry, { host, port: 0, routes: [{ service: 'Billing', path: '/' }] })
