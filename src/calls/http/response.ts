@@ -100,9 +100,8 @@ type Bytes = AsyncGenerator<Uint8Array<ArrayBuffer>, undefined>
 /** Like browsers, these accept data whose end is missing. */
 const { Z_SYNC_FLUSH, BROTLI_OPERATION_FLUSH } = zlib.constants
 const LENIENT = { flush: Z_SYNC_FLUSH, finishFlush: Z_SYNC_FLUSH }
-const { createZstdDecompress } = zlib as { readonly createZstdDecompress?: () => Transform }
 
-const DECODERS = new Map<string, ((firstByte: number) => Transform) | undefined>([
+const DECODERS = new Map<string, (firstByte: number) => Transform>([
   ['gzip', () => zlib.createGunzip(LENIENT)],
   ['x-gzip', () => zlib.createGunzip(LENIENT)],
   // Some servers leave out the header of zlib, whose first four bits are 8.
@@ -111,7 +110,7 @@ const DECODERS = new Map<string, ((firstByte: number) => Transform) | undefined>
     'br',
     () => zlib.createBrotliDecompress({ flush: BROTLI_OPERATION_FLUSH, finishFlush: BROTLI_OPERATION_FLUSH }),
   ],
-  ['zstd', createZstdDecompress && (() => createZstdDecompress())],
+  ['zstd', () => zlib.createZstdDecompress()],
 ])
 
 /** Each one multiplies the work that a small body can cause. `fetch` and curl have the same limit. */
