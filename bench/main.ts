@@ -33,10 +33,7 @@ const BENCHES = [
   'start',
 ]
 
-/**
- * Benchmarks that run without the TypeScript loader, and their flags. The loader names each function when it is created,
- * which the built package does not do. A simulation of 1,000 nodes needs about 8 GB in one process.
- */
+/** Benchmarks that run as a bundle, and their flags. A simulation of 1,000 nodes needs about 8 GB in one process. */
 const BUNDLED: Readonly<Record<string, readonly string[]>> = {
   simulation: [
     '--max-old-space-size=12000',
