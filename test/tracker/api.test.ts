@@ -8,6 +8,7 @@ import { codeOf } from '../wire/codes.ts'
 import { RemoteNode } from './observer.ts'
 import { startAlone, type LoneNode } from './stub-transport.ts'
 import { nextUncaught } from './uncaught.ts'
+import { keptMonitor } from '../support/kept-monitor.ts'
 
 const PERIOD_MS = 1_500
 
@@ -203,7 +204,7 @@ describe('track', () => {
     const { tracker, monitor } = node
     tracker.track(monitor, 'topic', 'second', 1)
     expect(codeOf(() => tracker.track(monitor, 'topic', 'third', 1))).toBe('ROLLCALL_LIMIT_EXCEEDED')
-    expect(codeOf(() => tracker.track(new Monitor(), 'topic', 'third', 1))).toBe('ROLLCALL_LIMIT_EXCEEDED')
+    expect(codeOf(() => tracker.track(keptMonitor(), 'topic', 'third', 1))).toBe('ROLLCALL_LIMIT_EXCEEDED')
     expect(tracker.list('topic')).toHaveLength(2)
     expect(tracker.update(monitor, 'topic', 'second', 2)).toBeGreaterThan(0)
     tracker.untrack(monitor, 'topic', 'second')
@@ -296,7 +297,7 @@ describe('update', () => {
     }
     const node = await prepared()
     await expectRefused(node, 'ROLLCALL_NOT_TRACKED', (tracker) =>
-      tracker.update(new Monitor(), 'topic', 'key', 1),
+      tracker.update(keptMonitor(), 'topic', 'key', 1),
     )
   })
 
@@ -411,7 +412,7 @@ describe('untrack', () => {
       ({ tracker, monitor }: Prepared) => tracker.untrack(monitor, 'topic', 'other'),
       ({ tracker, monitor }: Prepared) => tracker.untrack(monitor, 'other'),
       ({ tracker, closed }: Prepared) => tracker.untrack(closed),
-      ({ tracker }: Prepared) => tracker.untrack(new Monitor(), 'topic', 'key'),
+      ({ tracker }: Prepared) => tracker.untrack(keptMonitor(), 'topic', 'key'),
       // The `$node` entry has no monitor.
       ({ tracker, monitor }: Prepared) => tracker.untrack(monitor, '$node', tracker.name),
     ]) {
