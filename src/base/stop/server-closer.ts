@@ -150,7 +150,7 @@ export class ServerCloser implements Participant {
 
   readonly #sweep = (): void => {
     if (!this.#hasFalseIdle()) this.#server.closeIdleConnections?.()
-    // A new connection delays that only briefly, but a response may take long to be sent.
+    // A response can take long to be sent. Until then, the loop below closes idle connections in place of Node.
     const standsIn = this.#responses().some(isBeingSent)
     for (const [socket, connection] of this.#connections) {
       const isUnused = COUNTS_BYTES && socket.bytesRead === 0 && !isNew(connection)
