@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { installPackage, madeOnce } from '../support/bundled.ts'
 
-export const LAST_RELEASE = '616e97d0'
+export const LAST_RELEASE = '7e03c55f'
 
 const run = promisify(execFile)
 

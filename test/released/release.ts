@@ -25,6 +25,7 @@ export const RELEASES = [
   '79f86928',
   '32e6b42f',
   '616e97d0',
+  '7e03c55f',
 ]
 
 /** One test for each release, by default only for the last one. It gets the folder of `releasedProject`. A shallow clone skips it. */
