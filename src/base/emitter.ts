@@ -1,4 +1,5 @@
-import { EventEmitter } from 'node:events'
+// oxlint-disable typescript/no-unsafe-declaration-merging -- the interface only narrows inherited methods
+import { EventEmitter, type EventEmitterEventMap } from 'node:events'
 import Denque from 'denque'
 import { adopted, guardedIfOwned } from './owned-callbacks.ts'
 import { RollcallError } from './errors.ts'
@@ -19,15 +20,45 @@ const EVENTS_OF_EVERY_EMITTER: readonly (string | symbol)[] = [
   EventEmitter.errorMonitor,
 ]
 
+type EventOf<Events> = (keyof Events & string) | keyof EventEmitterEventMap | typeof EventEmitter.errorMonitor
+
+/** It has the same form as in `node:events`, so that an `Emitter<Events>` is an `EventEmitter<Events>` too. */
+type ListenerOf<Events extends { [Event in keyof Events]: unknown[] }, Event> = (
+  ...payload: Event extends keyof Events
+    ? Events[Event]
+    : Event extends keyof EventEmitterEventMap
+      ? EventEmitterEventMap[Event]
+      : [error: Error]
+) => void
+
+/** The types of `node:events` take any name. These take only the events that exist. */
+export interface Emitter<Events extends { [Event in keyof Events]: unknown[] }> {
+  on<Event extends EventOf<Events>>(event: Event, listener: ListenerOf<Events, Event>): this
+  once<Event extends EventOf<Events>>(event: Event, listener: ListenerOf<Events, Event>): this
+  off<Event extends EventOf<Events>>(event: Event, listener: ListenerOf<Events, Event>): this
+  addListener<Event extends EventOf<Events>>(event: Event, listener: ListenerOf<Events, Event>): this
+  removeListener<Event extends EventOf<Events>>(event: Event, listener: ListenerOf<Events, Event>): this
+  prependListener<Event extends EventOf<Events>>(event: Event, listener: ListenerOf<Events, Event>): this
+  prependOnceListener<Event extends EventOf<Events>>(event: Event, listener: ListenerOf<Events, Event>): this
+  removeAllListeners<Event extends string | symbol>(event?: Event & EventOf<Events>): this
+  listenerCount<Event extends EventOf<Events>>(event: Event, listener?: ListenerOf<Events, Event>): number
+  listeners<Event extends string | symbol>(
+    event: Event & EventOf<Events>,
+  ): ReturnType<EventEmitter['listeners']>
+  rawListeners<Event extends string | symbol>(
+    event: Event & EventOf<Events>,
+  ): ReturnType<EventEmitter['listeners']>
+}
+
 /**
  * A typed `node:events` emitter that only its own class can fire, by `dispatch`. The type parameter maps events to
- * payloads. Listening to an unknown event throws `ROLLCALL_INVALID_ARGUMENT`.
+ * payloads. Listening to an unknown event does not compile, and throws `ROLLCALL_INVALID_ARGUMENT`.
  *
  * If a listener throws, the others still run. Its error surfaces as `uncaughtException`, or as `unhandledRejection`
  * if the listener is async. So does an `error` event without a listener. A listener that is added or removed during a
  * dispatch counts from the next one.
  */
-export class Emitter<Events extends { [Event in keyof Events]: unknown[] }> extends EventEmitter<Events> {
+export class Emitter<Events extends { [Event in keyof Events]: unknown[] }> extends EventEmitter {
   readonly #events: readonly (string | symbol)[]
 
   /** @param events - the names of all events */
@@ -86,7 +117,7 @@ export class Emitter<Events extends { [Event in keyof Events]: unknown[] }> exte
   }
 }
 
-// A misspelt event would never fire. Methods of the class could not keep the types of `node:events`.
+// A misspelt event would never fire. `once` and `prependOnceListener` call these methods.
 for (const method of ['on', 'addListener', 'prependListener'] as const) {
   Emitter.prototype[method] = function (event: string | symbol, listener: never) {
     this.beforeListening(event)

@@ -11,7 +11,7 @@ import type { HttpOptions, ResolvedHttpOptions } from './options.ts'
  * A request listener for `node:http`. It also works as an Express or Connect middleware, mounted at any path: requests for
  * unknown paths go to `next`.
  */
-export interface HttpHandler {
+export interface HttpHandler extends Disposable {
   (request: IncomingMessage, response: ServerResponse, next?: Next): void
   /** Ends all event streams and all registrations made over HTTP. Idempotent. Also happens when the registry closes. */
   close(): void
@@ -38,7 +38,7 @@ export function httpHandler(registry: Registry, options: HttpOptions = {}): Http
     registry.stopping.removeEventListener('abort', endStreams)
     api.close()
   }
-  return Object.assign(handle, { close })
+  return Object.assign(handle, { close, [Symbol.dispose]: close })
 }
 
 /** Throws as `httpHandler`. */

@@ -16,7 +16,7 @@ import type { MetricKind, MetricName } from './definitions.ts'
 export { checkPromClient }
 
 /** The metrics of one registry, registered with prom-client. */
-export interface MetricsCollection {
+export interface MetricsCollection extends Disposable {
   /** Removes the metrics from prom-client and stops counting. Idempotent. Also happens when the registry closes. */
   stop(): void
 }
@@ -72,7 +72,7 @@ export function collectMetrics(source: Registry | Tracker, options: MetricsOptio
     }
   }
   tracker.once('close', stop)
-  return { stop }
+  return { stop, [Symbol.dispose]: stop }
 }
 
 /** Throws `ROLLCALL_INVALID_ARGUMENT` if the register has a metric with one of these names. */

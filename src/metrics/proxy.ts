@@ -30,10 +30,9 @@ export function collectProxyMetrics(
     durations.observe({ route }, ms / 1_000)
   }
   proxy.on('request', count)
-  return {
-    stop() {
-      proxy.off('request', count)
-      for (const name of names.splice(0)) register.removeSingleMetric(prefix + name)
-    },
+  const stop = (): void => {
+    proxy.off('request', count)
+    for (const name of names.splice(0)) register.removeSingleMetric(prefix + name)
   }
+  return { stop, [Symbol.dispose]: stop }
 }

@@ -17,6 +17,8 @@ import { createTracker as startTracker, type Tracker } from '../tracker/tracker.
 import type { AnyTopics, TrackerEvents } from '../tracker/types.ts'
 import { libp2pTransport } from '../transports/libp2p/create.ts'
 
+export type { AnyTopics }
+
 /**
  * Starts a registry. By default it creates a libp2p node.
  *
@@ -29,11 +31,14 @@ import { libp2pTransport } from '../transports/libp2p/create.ts'
  * `ROLLCALL_START_FAILED` or `ROLLCALL_JOIN_TIMEOUT`. While it waits for the first node, also with
  * `ROLLCALL_IDENTITY_CONFLICT`.
  *
+ * @typeParam Topics - the type of the metas of each topic. See `Tracker`
  * @example
  * const registry = await createRegistry({ listen: '0.0.0.0:7400', join: '10.0.0.1:7400', secret })
  */
-export function createRegistry(options: CreateRegistryOptions = {}): Promise<Registry> {
-  return createStoppableRegistry(options)
+export function createRegistry<Topics = AnyTopics>(
+  options: CreateRegistryOptions = {},
+): Promise<Registry<Topics>> {
+  return createStoppableRegistry(options) as Promise<Registry<Topics>>
 }
 
 /** @param stopRequested - ends the wait of `joinTimeoutMs`, without an error */

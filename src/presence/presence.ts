@@ -1,6 +1,6 @@
-import type { EventEmitter } from 'node:events'
 import { isDeepStrictEqual } from 'node:util'
 import { OTHER_COPY } from '../base/copies.ts'
+import { subscription, type Subscription } from '../base/subscription.ts'
 import type { Entry } from '../core/frame.ts'
 import type { Json, JsonObject } from '../core/json.ts'
 import { RollcallError } from '../base/errors.ts'
@@ -95,8 +95,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     if (this.closed || (event !== 'online' && event !== 'offline' && event !== 'status')) return
     // This listener is added here and not in the constructor, because a program that calls `removeAllListeners` removes
     // it too.
-    const emitter = this as EventEmitter
-    emitter.off('removeListener', this.#onListenerRemoved).on('removeListener', this.#onListenerRemoved)
+    this.off('removeListener', this.#onListenerRemoved).on('removeListener', this.#onListenerRemoved)
     if (event !== 'status') this.#responsibilities[event].claim()
     else
       this.#reporter ??= new StatusReporter(
@@ -294,13 +293,17 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     topic: Topic,
     listener: (message: PresenceMessage<MetaOut<Topics, Topic>>) => void,
     options?: SubscribeOptions,
-  ): () => void
-  subscribe(topic: string, listener: Listener<never>, options: SubscribeOptions = {}): () => void {
+  ): Subscription
+  subscribe(topic: string, listener: Listener<never>, options: SubscribeOptions = {}): Subscription {
     checkOptions(options, ['until', 'keys', 'grace'])
     const keys = options.keys === undefined ? undefined : keysOf(options.keys)
     const subscriptions = this.#subscriptionsFor(options)
     const subscriber = this.#subscriber(topic, listener as Listener<PresenceMessage>, options)
-    if (subscriber === undefined) return Object.assign(() => undefined, { setKeys: () => undefined })
+    if (subscriber === undefined)
+      return Object.assign(
+        subscription(() => undefined),
+        { setKeys: () => undefined },
+      )
     return keys === undefined
       ? subscriptions.addToList(subscriber)
       : subscriptions.addToKeys(subscriber, keys)
@@ -311,11 +314,11 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     topic: string,
     listener: (message: PresenceCountMessage) => void,
     options: Omit<SubscribeOptions, 'keys'> = {},
-  ): () => void {
+  ): Subscription {
     checkOptions(options, ['until', 'grace'])
     const subscriptions = this.#subscriptionsFor(options)
     const subscriber = this.#subscriber(topic, listener, options)
-    return subscriber === undefined ? () => undefined : subscriptions.addToCount(subscriber)
+    return subscriber === undefined ? subscription(() => undefined) : subscriptions.addToCount(subscriber)
   }
 
   /**
@@ -425,7 +428,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
  * const presence = createPresence(await createTracker({ join: '10.0.0.1:7400' }), { graceMs: 5_000 })
  */
 export function createPresence<Topics = AnyTopics>(
-  node: Tracker<Topics> | { readonly tracker: Tracker },
+  node: Tracker<Topics> | { readonly tracker: Tracker<Topics> },
   options: PresenceOptions = {},
 ): Presence<Topics> {
   const tracker = isRecord(node) && 'tracker' in node ? node['tracker'] : node

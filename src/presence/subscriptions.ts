@@ -1,4 +1,5 @@
 import { ChurnMap } from '../base/churn-map.ts'
+import { subscription, type Subscription } from '../base/subscription.ts'
 import { inThisContext } from '../base/context.ts'
 import { guarded } from '../base/owned-callbacks.ts'
 import type { Entry } from '../core/frame.ts'
@@ -47,7 +48,7 @@ export class Subscriptions {
     this.#keyTurns = new Turns(clock)
   }
 
-  addToList(subscriber: Subscriber<PresenceMessage>): () => void {
+  addToList(subscriber: Subscriber<PresenceMessage>): Subscription {
     const { topic } = subscriber
     const feed = this.#lists.get(topic) ?? new TopicFeed(topic, this.#source, this.#turns)
     const { send, end } = this.#open(this.#lists, feed, subscriber)
@@ -63,7 +64,7 @@ export class Subscriptions {
     return Object.assign(end, { setKeys: (next: Iterable<PresenceKey>) => feeds.setKeys(send, keysOf(next)) })
   }
 
-  addToCount(subscriber: Subscriber<PresenceCountMessage>): () => void {
+  addToCount(subscriber: Subscriber<PresenceCountMessage>): Subscription {
     const { topic } = subscriber
     const feed = this.#counts.get(topic) ?? new CountFeed(topic, this.#source, this.#turns)
     const { send, end } = this.#open(this.#counts, feed, subscriber)
@@ -107,7 +108,7 @@ export class Subscriptions {
     feeds: ChurnMap<string, Feed<Message>>,
     feed: Feed<Message>,
     { topic, listener, until }: Subscriber<Message>,
-  ): { readonly send: Listener<Message>; readonly end: () => void } {
+  ): { readonly send: Listener<Message>; readonly end: Subscription } {
     const state = until && monitorState(until)
     const call = guarded(listener, () => end())
     const send = inThisContext((message: Message) => {
@@ -125,6 +126,6 @@ export class Subscriptions {
     const forgetEnd = state?.onClose(end)
     this.#ends.add(end)
     feeds.set(topic, feed)
-    return { send, end }
+    return { send, end: subscription(end) }
   }
 }

@@ -1,4 +1,5 @@
 import type { JsonObject } from '../core/json.ts'
+import type { Subscription } from '../base/subscription.ts'
 import type { RollcallError } from '../base/errors.ts'
 
 /** A user. A safe integer or a bigint stands for its digits. */
@@ -59,8 +60,7 @@ export interface PresenceCountMessage {
 }
 
 /** A subscription with `keys`. Call it to end it. */
-export interface KeySubscription {
-  (): void
+export interface KeySubscription extends Subscription {
   /** Replaces the keys. In one diff, new keys join and dropped keys leave. Throws `ROLLCALL_INVALID_ARGUMENT`. */
   readonly setKeys: (keys: Iterable<PresenceKey>) => void
 }

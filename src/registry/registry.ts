@@ -1,11 +1,12 @@
 import { LOGGERS } from '../tracker/log/logger.ts'
+import type { Subscription } from '../base/subscription.ts'
 import { keyOfVersion, shareClass } from '../base/copies.ts'
 import { RollcallError } from '../base/errors.ts'
 import { Emitter } from '../base/emitter.ts'
 import type { Clock } from '../base/time/clock.ts'
 import type { UnreadyReason } from '../tracker/readiness.ts'
 import type { Tracker } from '../tracker/tracker.ts'
-import type { NodeInfo } from '../tracker/types.ts'
+import type { AnyTopics, NodeInfo } from '../tracker/types.ts'
 import { callOptionsOf } from './definition/definition.ts'
 import { diagnose, type RegistryDiagnostics } from './diagnostics.ts'
 import type { Examination, ExamineOptions } from './operations/doctor/types.ts'
@@ -45,20 +46,24 @@ import type { ServiceWatch, WatchOptions } from './api/watches.ts'
 import { openWatch } from './watch/watch.ts'
 import { explainPast } from './operations/journal/why.ts'
 
-/** Registers services of this process, and finds those of all. Reads are synchronous: this node's replica answers them. */
-export class Registry extends Emitter<RegistryEvents> {
+/**
+ * Registers services of this process, and finds those of all. Reads are synchronous: this node's replica answers them.
+ *
+ * @typeParam Topics - the type of the metas of each topic of `tracker`. See `Tracker`
+ */
+export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
   static {
     shareClass(this, keyOfVersion('Registry'))
   }
 
   /** The tracker underneath: topics of your own, node events, counters. */
-  readonly tracker: Tracker
+  readonly tracker: Tracker<Topics>
   readonly #parts: RegistryParts
 
   /** @internal Use `createRegistry`. */
   constructor(local: RegistryNode, options: ResolvedRegistryBehaviour) {
     super(REGISTRY_EVENTS)
-    this.tracker = local.tracker
+    this.tracker = local.tracker as Tracker<Topics>
     LOGGERS.set(this.tracker, options.log.logger)
     this.#parts = new RegistryParts(local, options, {
       isHeard: (event) => this.listenerCount(event) > 0,
@@ -304,7 +309,7 @@ export class Registry extends Emitter<RegistryEvents> {
    * The listener runs in the `AsyncLocalStorage` context in which it subscribed. A listener of `on` runs in the context of
    * the code that caused the event, as with every emitter.
    */
-  subscribe(listener: (event: ServiceEvent) => void): () => void {
+  subscribe(listener: (event: ServiceEvent) => void): Subscription {
     this.#checkOpen()
     return subscribe(this, (callback) => this.#parts.line.enqueue(callback), listener)
   }

@@ -1,4 +1,5 @@
 import { guarded } from '../base/owned-callbacks.ts'
+import { subscription, type Subscription } from '../base/subscription.ts'
 import { inThisContext } from '../base/context.ts'
 import { EventQueue } from '../base/emitter.ts'
 import { throwUncaught } from '../base/uncaught.ts'
@@ -29,7 +30,7 @@ export function subscribe(
   source: SubscriptionSource,
   whenQuiet: (callback: () => void) => void,
   listener: (event: ServiceEvent) => void,
-): () => void {
+): Subscription {
   if (typeof (listener as unknown) !== 'function')
     throw argumentError('The listener', listener, 'must be a function')
   let isActive = true
@@ -59,5 +60,5 @@ export function subscribe(
       for (const instance of existing) tell({ type: 'service_up', instance })
     })
   })
-  return stop
+  return subscription(stop)
 }

@@ -6,7 +6,7 @@ import { sleep } from '../base/time/waits.ts'
 import { checkOption, isRecord } from '../base/validation.ts'
 import type { ConsoleOptions } from '../console/server/console.ts'
 import type { CreateRegistryOptions } from '../node/create-options.ts'
-import { createStoppableRegistry } from '../node/create.ts'
+import { createStoppableRegistry, type AnyTopics } from '../node/create.ts'
 import { checkShutdown, type ShutdownOptions, warnOfWorker } from '../registry/lifecycle/options.ts'
 import { DRAIN_DEFAULTS } from '../registry/registration/drain-options.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -41,10 +41,13 @@ const ignore = (): void => undefined
  *
  * Rejects as `optionsFromEnv` throws, and as `createRegistry` rejects.
  *
+ * @typeParam Topics - the type of the metas of each topic. See `Tracker`
  * @example
  * const registry = await startRegistry({ join: '127.0.0.1:7400', after: () => database.end() })
  */
-export async function startRegistry(options: StartRegistryOptions = {}): Promise<Registry> {
+export async function startRegistry<Topics = AnyTopics>(
+  options: StartRegistryOptions = {},
+): Promise<Registry<Topics>> {
   checkOption(isRecord(options), 'options', options, 'must be an object')
   const {
     env = process.env,

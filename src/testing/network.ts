@@ -1,4 +1,5 @@
 import { isError } from '../base/realms.ts'
+import { subscription, type Subscription } from '../base/subscription.ts'
 import { MemoryNetwork } from './memory/network.ts'
 import { memoryTransport } from './memory/transport.ts'
 import type { MemoryTransport, MemoryTransportOptions } from './memory/transport.ts'
@@ -250,9 +251,9 @@ export class SimulatedNetwork {
   }
 
   /** Calls the listener for every message that is sent. Returns a function that removes the listener. */
-  tap(listener: (passage: Passage) => void): () => void {
+  tap(listener: (passage: Passage) => void): Subscription {
     this.#taps.add(listener)
-    return () => this.#taps.delete(listener)
+    return subscription(() => this.#taps.delete(listener))
   }
 
   /** Adds a line to the log. Pass a function if the text is expensive: it is called only when the log is read. */

@@ -165,7 +165,7 @@ describe('node:events', () => {
 
   test('event names are checked, and payloads are typed', () => {
     const source = new Source()
-    // The types of Node take any name.
+    // @ts-expect-error -- there is no such event.
     expect(() => source.on('diif', () => {})).toThrow()
     // @ts-expect-error -- the count is a number.
     source.on('diff', (count: string) => count)

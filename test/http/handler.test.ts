@@ -166,9 +166,9 @@ describe('close', () => {
 
   test('closing the handler disables it, but keeps the registry open', async () => {
     await withHandler(async ({ send, handler }) => {
-      handler.close()
-      handler.close()
+      handler[Symbol.dispose]()
       expect(codeIn(await send('GET /v1/services'))).toBe('ROLLCALL_CLOSED')
+      handler.close()
       expect((await send('GET /healthz')).status).toBe(200)
     })
   })

@@ -392,9 +392,10 @@ describe('the prom-client register', () => {
 
   test('is the global one by default, with the prefix rollcall_', async () => {
     await withOneNode((registry) => {
-      const metrics = collectMetrics(registry)
-      expect(globalRegister.getSingleMetric('rollcall_services')).toBeDefined()
-      metrics.stop()
+      {
+        using _metrics = collectMetrics(registry)
+        expect(globalRegister.getSingleMetric('rollcall_services')).toBeDefined()
+      }
       expect(globalRegister.getMetricsAsArray()).toEqual([])
     })
   })

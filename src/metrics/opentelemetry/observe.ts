@@ -18,7 +18,7 @@ export interface ObserveOptions extends NamingOptions {
 }
 
 /** The metrics of one registry, given to OpenTelemetry. */
-export interface MetricsObservation {
+export interface MetricsObservation extends Disposable {
   /** Stops counting. The next collection is the last, and sets all gauges to 0. Idempotent. Also happens when the registry closes. */
   stop(): void
 }
@@ -71,7 +71,7 @@ export function observeMetrics(source: Registry | Tracker, options: ObserveOptio
     isStopped = true
   }
   tracker.once('close', stop)
-  return { stop }
+  return { stop, [Symbol.dispose]: stop }
 }
 
 /**

@@ -1,4 +1,5 @@
 import type { Instance } from './types.ts'
+import type { Subscription } from '../../base/subscription.ts'
 import type { FilterOptions, StaleOptions } from './lookups.ts'
 
 /** The instances of a service at one moment. Frozen: keep it as long as you like. */
@@ -70,5 +71,5 @@ export interface ServiceWatch<Service = string> extends AsyncIterable<Snapshot<S
    *
    * Throws `ROLLCALL_INVALID_ARGUMENT` unless `listener` is a function.
    */
-  subscribe(listener: (snapshot: Snapshot<Service>) => void): () => void
+  subscribe(listener: (snapshot: Snapshot<Service>) => void): Subscription
 }

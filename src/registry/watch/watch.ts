@@ -1,4 +1,5 @@
 import { guarded } from '../../base/owned-callbacks.ts'
+import { subscription, type Subscription } from '../../base/subscription.ts'
 import { inThisContext } from '../../base/context.ts'
 import { checkSignal } from '../../base/checks.ts'
 import { argumentError, checkOptions, isRecord } from '../../base/validation.ts'
@@ -67,7 +68,7 @@ export class Watch implements ServiceWatch {
     return loop
   }
 
-  subscribe(listener: (snapshot: Snapshot) => void): () => void {
+  subscribe(listener: (snapshot: Snapshot) => void): Subscription {
     if (typeof (listener as unknown) !== 'function') {
       throw argumentError('The listener', listener, 'must be a function')
     }
@@ -76,7 +77,7 @@ export class Watch implements ServiceWatch {
       inThisContext(guarded(listener, () => called.stop())),
     )
     called.enter(this.#watches.closed)
-    return () => called.stop()
+    return subscription(() => called.stop())
   }
 
   get #present(): Snapshot {

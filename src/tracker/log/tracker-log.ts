@@ -1,4 +1,4 @@
-import { errorMonitor, type EventEmitter } from 'node:events'
+import { errorMonitor } from 'node:events'
 import { TokenBucket } from '../../base/token-bucket.ts'
 import { internalsOf } from '../internals.ts'
 import type { Tracker } from '../tracker.ts'
@@ -30,8 +30,7 @@ export function logTracker(tracker: Tracker, logger: Logger): void {
   tracker.on('node_down', ({ node, reason }) => tell(node, `is down: ${reason}`))
   // An `error` event without a listener is thrown. `errorMonitor` lets the log see the error without counting as a
   // listener, so a program that does not listen still gets the exception.
-  const emitter = tracker as unknown as EventEmitter
-  emitter.on(errorMonitor, ({ message }: Error) => writeLine(logger, 'error', message))
+  tracker.on(errorMonitor, ({ message }) => writeLine(logger, 'error', message))
   tracker.once('close', () => {
     stop()
     warnings.stop()

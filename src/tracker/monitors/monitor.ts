@@ -1,4 +1,5 @@
 import { guarded } from '../../base/owned-callbacks.ts'
+import { subscription, type Subscription } from '../../base/subscription.ts'
 import { isAbortSignal } from '../../base/realms.ts'
 import { keyOfVersion, OTHER_COPY, shareClass } from '../../base/copies.ts'
 import { RollcallError } from '../../base/errors.ts'
@@ -129,11 +130,11 @@ export class Monitor implements Disposable {
    *
    * Throws `ROLLCALL_INVALID_ARGUMENT` unless `listener` is a function.
    */
-  onClose(listener: CloseListener): () => void {
+  onClose(listener: CloseListener): Subscription {
     if (typeof (listener as unknown) !== 'function') {
       throw argumentError('The listener', listener, 'must be a function')
     }
-    return this.#state.onClose(guarded(listener))
+    return subscription(this.#state.onClose(guarded(listener)))
   }
 
   [Symbol.dispose](): void {

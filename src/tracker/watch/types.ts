@@ -1,4 +1,5 @@
 import type { Entry } from '../../core/frame.ts'
+import type { Subscription } from '../../base/subscription.ts'
 import type { Json } from '../../core/json.ts'
 import type { EntryUpdate } from '../types.ts'
 
@@ -36,5 +37,5 @@ export interface TopicWatch<Meta = Json> extends AsyncIterable<TopicChange<Meta>
    *
    * Throws `ROLLCALL_INVALID_ARGUMENT` unless `listener` is a function.
    */
-  subscribe(listener: (change: TopicChange<Meta>) => void): () => void
+  subscribe(listener: (change: TopicChange<Meta>) => void): Subscription
 }

@@ -1,4 +1,5 @@
 import { guarded } from '../../base/owned-callbacks.ts'
+import { subscription, type Subscription } from '../../base/subscription.ts'
 import { isAbortSignal } from '../../base/realms.ts'
 import { inThisContext } from '../../base/context.ts'
 import { follow } from '../monitors/follow.ts'
@@ -30,7 +31,7 @@ export class Watch implements TopicWatch {
     return new TopicLoop(this.topic, this.#signal, (reader) => this.#start(reader))
   }
 
-  subscribe(listener: (change: TopicChange) => void): () => void {
+  subscribe(listener: (change: TopicChange) => void): Subscription {
     if (typeof (listener as unknown) !== 'function')
       throw argumentError('The listener', listener, 'must be a function')
     let stop: (() => void) | undefined = undefined
@@ -43,7 +44,7 @@ export class Watch implements TopicWatch {
       }
     }
     stop = this.#start({ changed: inThisContext(changed), ended: () => undefined })
-    return stop
+    return subscription(stop)
   }
 
   /** Adds a reader until the signal aborts. Returns a function that removes it. */

@@ -142,7 +142,7 @@ test('the gauges of a closed registry are 0, its counters stay, and a successor 
   const first = observeMetrics(b.registry, { meter })
   b.registry.register({ name: 'Billing', version: '1.0.0' })
   expect(await instances()).toEqual(['Billing ready'])
-  first.stop()
+  first[Symbol.dispose]()
   observeMetrics(b.registry, { meter })
   expect(await instances()).toEqual(['Billing ready'])
 })
