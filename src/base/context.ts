@@ -8,7 +8,7 @@ export type Context = Pick<AsyncResource, 'runInAsyncScope'>
 export const currentContext = (): Context => new AsyncResource('rollcall')
 
 /** Node has no way to make an empty context. That in which the package is loaded comes closest. */
-const outside = currentContext()
+export const outside = currentContext()
 
 /** Runs work that outlives its caller. What it starts neither sees the stores of the caller, nor keeps them alive. */
 export const outsideRequests = <Result>(work: () => Result): Result => outside.runInAsyncScope(work)

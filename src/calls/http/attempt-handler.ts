@@ -41,7 +41,6 @@ const REQUEST_FAULTS: readonly unknown[] = [
 export class AttemptHandler implements Handler {
   /** Undefined until there is a connection. */
   controller: Controller | undefined
-  readonly #context: Context
   readonly #caller: Handler
   /** Undefined when the attempt is no longer wanted. */
   #owner: AttemptOwner | undefined
@@ -56,7 +55,6 @@ export class AttemptHandler implements Handler {
   constructor(owner: AttemptOwner, caller: Handler) {
     this.#owner = owner
     this.#caller = caller
-    this.#context = owner.context
   }
 
   /** Whether the instance may have got the request. */
@@ -84,7 +82,7 @@ export class AttemptHandler implements Handler {
     this.#missingBytes = Number(headers['content-length'])
     const owner = this.#owner
     if (owner === undefined) return
-    this.#context.runInAsyncScope(() => {
+    owner.context.runInAsyncScope(() => {
       if (status >= 200 && !owner.responded(status, headers)) {
         // Another attempt follows, so nobody wants this response. Its body is still read, so that the connection can be
         // used again. It usually arrives with the headers, and gets a second at most.
@@ -103,7 +101,7 @@ export class AttemptHandler implements Handler {
 
   onResponseData(controller: Controller, chunk: Buffer): void {
     const owner = this.#owner
-    if (owner !== undefined) this.#context.runInAsyncScope(() => this.#caller.onResponseData?.(owner, chunk))
+    if (owner !== undefined) owner.context.runInAsyncScope(() => this.#caller.onResponseData?.(owner, chunk))
     else if ((this.#discardedBytes += chunk.length) > MAX_DISCARDED_BYTES) this.#stopDiscarding()
     // The caller may pause at the last bytes of the body. If the server closed the connection during that pause, the
     // response would fail although it is complete. So it goes on to its end.
@@ -151,6 +149,6 @@ export class AttemptHandler implements Handler {
     const owner = this.#owner
     this.#owner = undefined
     if (this.#discardTimer !== undefined) clearTimeout(this.#discardTimer)
-    if (owner !== undefined) this.#context.runInAsyncScope(tell, undefined, owner)
+    if (owner !== undefined) owner.context.runInAsyncScope(tell, undefined, owner)
   }
 }

@@ -42,7 +42,8 @@ export const CALL_CHANNELS = {
  * One call. All events about it publish the same object.
  *
  * All of a call runs in the `AsyncLocalStorage` context of its caller, so each attempt has the right parent span. Timers and
- * connections keep only the context in which the package was loaded, so import it outside a request.
+ * connections keep only the context in which the package was loaded, so import it outside a request. A call also ends in
+ * that context if its unread body was garbage collected.
  */
 export interface CallEvent {
   readonly service: string

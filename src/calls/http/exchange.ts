@@ -1,5 +1,5 @@
 import type { Dispatcher } from 'undici'
-import { currentContext } from '../../base/context.ts'
+import { currentContext, outside, type Context } from '../../base/context.ts'
 import { toError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
@@ -41,6 +41,9 @@ export interface ExchangeParts {
   readonly onEnd: (exchange: Exchange) => void
 }
 
+/** See `tieContextTo`. */
+const contexts = new WeakMap<object, Context>()
+
 /**
  * Runs the attempts of one call with undici. To the handler of the caller they look like a single request: it starts once, and
  * gets one response or one error.
@@ -51,7 +54,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
   reason: Error | null = null
   /** With which the call has failed. */
   error: Error | undefined
-  readonly context = currentContext()
+  #context: Context | WeakRef<Context> = currentContext()
   readonly #call: Call
   readonly #parts: ExchangeParts
   readonly #handler: CallHandler
@@ -89,6 +92,20 @@ export class Exchange implements AttemptOwner, UploadOwner {
     if (isStream(body)) this.#upload = new Upload(body, this)
     if (isLong(body)) this.#beginWith(body)
     else this.#begin()
+  }
+
+  get context(): Context {
+    return 'deref' in this.#context ? (this.#context.deref() ?? outside) : this.#context
+  }
+
+  /**
+   * From now on, only the body keeps the context of the caller. A store of that context may refer to the response. The
+   * connection would then keep a body that nobody reads, and so itself, for ever.
+   */
+  tieContextTo(body: object): void {
+    if (this.#isOver) return
+    contexts.set(body, this.context)
+    this.#context = new WeakRef(this.context)
   }
 
   /** Where the last attempt went. */

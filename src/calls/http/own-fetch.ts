@@ -6,7 +6,7 @@ import { lateError } from './attempts.ts'
 import { isStream } from './exchange.ts'
 import { Incoming, MAX_UNREAD_BYTES, type Head } from './incoming.ts'
 import { outgoingOf, without, type Outgoing } from './outgoing.ts'
-import { bodyOf, codingsIn, MAX_CODINGS, responseOf } from './response.ts'
+import { bodyFrom, bodyOf, codingsIn, MAX_CODINGS, responseOf } from './response.ts'
 import type { Route } from './route.ts'
 
 /** One response of a call, which may be a redirect. */
@@ -93,8 +93,8 @@ async function ask(
 ): Promise<Answer> {
   const incoming = new Incoming(signal)
   const request = { origin: url.origin, path: targetOf(url), method, headers, body: body as never }
-  if (route.send(request, incoming) === undefined)
-    return await askHost(route, url, { method, headers, body }, signal)
+  const exchange = route.send(request, incoming)
+  if (exchange === undefined) return await askHost(route, url, { method, headers, body }, signal)
   const head = await incoming.head
   const hasBody = method !== 'HEAD' && !WITHOUT_BODY.includes(head.status)
   return {
@@ -104,7 +104,9 @@ async function ask(
       const isRefused = hasBody && codingsIn(head.headers['content-encoding']).length > MAX_CODINGS
       if (!hasBody || isRefused) incoming.discard()
       if (isRefused) throw networkError('too many content-encodings in response')
-      return responseOf(hasBody ? bodyOf(incoming, head) : null, Object.entries(head.headers), facts)
+      const stream = hasBody ? bodyOf(incoming, head) : null
+      if (stream !== null) exchange.tieContextTo(stream)
+      return responseOf(stream, Object.entries(head.headers), facts)
     },
   }
 }
@@ -143,6 +145,6 @@ async function askHost(
     head: { status, statusText, headers: Object.fromEntries(headers) },
     discard: () => void body?.cancel().catch(() => undefined),
     toResponse: (facts) =>
-      responseOf(body?.pipeThrough(ahead, { signal: ofBody.signal }) ?? null, headers, facts),
+      responseOf(body && bodyFrom(body.pipeThrough(ahead, { signal: ofBody.signal })), headers, facts),
   }
 }

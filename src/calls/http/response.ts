@@ -61,8 +61,19 @@ export function responseOf(
   return response
 }
 
-/** A body that nobody can read any longer must not keep its connection. */
-const abandoned = new FinalizationRegistry<Incoming>((incoming) => incoming.cancel())
+/** Where the bytes of a body come from. Its connection keeps it alive until the body ends. */
+interface Source {
+  cancel(): unknown
+}
+
+/**
+ * A body that nobody can read any longer must not keep its connection. The source is held weakly, because it can lead
+ * back to the body, such as through the stack of an error. That body would never be collected.
+ */
+const abandoned = new FinalizationRegistry<WeakRef<Source>>((source) => {
+  // The stream of a reader may have failed already.
+  Promise.resolve(source.deref()?.cancel()).catch(() => undefined)
+})
 
 /** The decoded body. Between two reads, nothing here keeps the stream alive. */
 export function bodyOf(incoming: Incoming, { headers }: Head): ReadableStream {
@@ -70,7 +81,7 @@ export function bodyOf(incoming: Incoming, { headers }: Head): ReadableStream {
   return new ReadableStream({
     type: 'bytes',
     start(controller) {
-      if (!incoming.isComplete) follow(incoming, controller)
+      if (!incoming.isComplete) incoming.onFailure = follow(incoming, controller)
     },
     async pull(controller) {
       const bytes = decoded === undefined ? await incoming.read() : (await decoded.next()).value
@@ -87,13 +98,29 @@ function close(controller: ReadableByteStreamController): void {
   controller.byobRequest?.respond(0)
 }
 
-function follow(incoming: Incoming, controller: ReadableByteStreamController): void {
-  abandoned.register(controller, incoming)
-  incoming.onFailure = failerOf(new WeakRef(controller))
+/** Takes over the body of another response. That stream is cancelled when nobody can read the returned one any longer. */
+export function bodyFrom(stream: ReadableStream<unknown>): ReadableStream {
+  const reader = stream.getReader()
+  return new ReadableStream(
+    {
+      start: (controller) => void reader.closed.catch(follow(reader, controller)),
+      async pull(controller) {
+        const { done, value } = await reader.read()
+        if (done) controller.close()
+        else controller.enqueue(value)
+      },
+      cancel: (reason) => reader.cancel(reason),
+    },
+    { highWaterMark: 0 },
+  )
 }
 
-const failerOf = (weak: WeakRef<ReadableByteStreamController>) => (reason: unknown) =>
-  weak.deref()?.error(reason)
+/** Cancels the source when the body is garbage collected. Returns a function that fails the body, and does not keep it. */
+function follow(source: Source, controller: { error(reason: unknown): void }): (reason: unknown) => void {
+  abandoned.register(controller, new WeakRef(source))
+  const weak = new WeakRef(controller)
+  return (reason) => weak.deref()?.error(reason)
+}
 
 type Bytes = AsyncGenerator<Uint8Array<ArrayBuffer>, undefined>
 

@@ -8,7 +8,7 @@ import { lateError } from './attempts.ts'
 import type { Exchange } from './exchange.ts'
 import { modernHandler } from './legacy-handler.ts'
 import { outgoingOf } from './outgoing.ts'
-import { responseOf } from './response.ts'
+import { bodyFrom, responseOf } from './response.ts'
 import { withOneLength, type Route } from './route.ts'
 import { onAbort } from './signals.ts'
 import { undici } from './undici-api.ts'
@@ -74,5 +74,5 @@ export async function fetchOfUndici(url: string, init: RequestInit): Promise<Res
     body: form?.body ?? init.body,
   } as never)
   // undici cancels a body that is not locked when its own response is garbage-collected.
-  return responseOf(answer.body?.pipeThrough(new TransformStream()) ?? null, answer.headers, answer)
+  return responseOf(answer.body && bodyFrom(answer.body as ReadableStream), answer.headers, answer)
 }
