@@ -18,7 +18,7 @@ export function loadPackage(name: string, major: number, attempt: () => Attempt)
   // Node, Jest, Yarn and bundlers have different codes and words.
   const isNotFound = /MODULE_NOT_FOUND|cannot find|could not resolve/i.test(`${code} ${reason}`)
   const words = reason.split(isNotFound ? /['"\s,]/ : /['"]/)
-  if (words.includes(name) || words.includes(`${name}/index.js`)) {
+  if (words.includes(name)) {
     // A bundle that cannot `require` has not looked for the package.
     const advice = `A bundle or a copy of the program must include it${isNotFound ? `. If it is not installed: ${install}` : ''}`
     const fault = `this part of rollcall needs the package ${name}, and did not get it (${reason})`

@@ -1,3 +1,3 @@
-import type { Attempt } from './load-package.ts' with { 'resolution-mode': 'import' }
+import type * as Undici from 'undici'
 
-export function attempt(): Attempt
+export function load(): typeof Undici

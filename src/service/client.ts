@@ -49,8 +49,7 @@ const MAX_WAITING = 1_000
  * It waits as long as all its attempts could take by the `timeoutMs` and `retry` of the definition, by default 5 s. From its first
  * attempt on, it has the time that this instance declares. `deadlineMs` replaces both times.
  *
- * A failed call rejects with a `CallError`, which says why no instance was found. Throws as `defineService` and `createFetch`, and
- * `ROLLCALL_PACKAGE_ABSENT` without undici.
+ * A failed call rejects with a `CallError`, which says why no instance was found. Throws as `defineService` and `createFetch`.
  *
  * @example
  * const billing = createClient(registry, { name: 'Billing', version: '2.1.0' })

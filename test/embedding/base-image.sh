@@ -19,6 +19,6 @@ ln -s "$node" "$root/bin/node"
 ln -s /npm/bin/npm-cli.js "$root/bin/npm"
 
 [ $# -gt 1 ] || exit 0
-npm install --no-audit --prefix "$root/trial" --cache "$root/root/.npm" "$2" undici@8 prom-client@15
+npm install --no-audit --prefix "$root/trial" --cache "$root/root/.npm" "$2" prom-client@15
 rm -r "$root/trial"
 printf 'offline=true\nregistry=%s\n' "$(npm config get registry)" >"$root/root/.npmrc"

@@ -6,7 +6,7 @@ import { startMachine, type Machine } from './machine.ts'
 import { BILLING, recipe, recipeFiles } from './recipes.ts'
 
 const TOOLS = [
-  'undici@8 nuxt@4.8.0 vite@8.4.6 svelte@5.66.0 astro@7.5.8 @astrojs/node@11.2.3',
+  'nuxt@4.8.0 vite@8.4.6 svelte@5.66.0 astro@7.5.8 @astrojs/node@11.2.3',
   '@sveltejs/kit@3.7.1 @sveltejs/adapter-node@6.0.6 @sveltejs/vite-plugin-svelte@7.5.0',
 ]
 const JOIN = 'ROLLCALL_JOIN=127.0.0.1:7400'
@@ -19,7 +19,7 @@ beforeAll(async () => {
 const newApp = (files: Record<string, string>) =>
   startMachine(
     {
-      'package.json': '{ "type": "module", "dependencies": { "rollcall": "*", "undici": "8" } }',
+      'package.json': '{ "type": "module", "dependencies": { "rollcall": "*" } }',
       'billing.mjs': BILLING,
       ...files,
     },

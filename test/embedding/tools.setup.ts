@@ -10,6 +10,6 @@ const TOOLS = [
 
 /** Installs the packed package and the tools, unless `ROLLCALL_TEST_TOOLS` names a folder that has them. */
 export default async function setup() {
-  process.env['ROLLCALL_TEST_TOOLS'] ??= await projectWith(`undici@8 ${TOOLS.join(' ')}`)
+  process.env['ROLLCALL_TEST_TOOLS'] ??= await projectWith(TOOLS.join(' '))
   return removeFolders
 }

@@ -3,21 +3,21 @@ import { loadPackage } from '../../src/optional-packages/load-package.ts'
 
 function failureOf(message: string, code?: string) {
   try {
-    return loadPackage('undici', 8, () => ({ error: Object.assign(new Error(message), { code }) }))
+    return loadPackage('prom-client', 15, () => ({ error: Object.assign(new Error(message), { code }) }))
   } catch (error) {
     return error
   }
 }
 
 test.each([
-  ["Cannot find module 'undici'", 'MODULE_NOT_FOUND'],
-  ["Cannot find module 'undici/index.js' from 'a.js'", undefined],
-  ['Could not resolve "undici" imported by "rollcall"', undefined],
-  ["rollcall tried to access undici (a peer dependency) but it isn't provided", 'MODULE_NOT_FOUND'],
+  ["Cannot find module 'prom-client'", 'MODULE_NOT_FOUND'],
+  ["Cannot find module 'prom-client' from 'a.js'", undefined],
+  ['Could not resolve "prom-client" imported by "rollcall"', undefined],
+  ["rollcall tried to access prom-client (a peer dependency) but it isn't provided", 'MODULE_NOT_FOUND'],
 ])('a package that was not found may be missing, or left out of a copy: %s', (message, code) => {
   expect(failureOf(message, code)).toMatchObject({
     code: 'ROLLCALL_PACKAGE_ABSENT',
-    message: expect.stringMatching(/bundle.*If it is not installed.*npm install undici@8$/) as unknown,
+    message: expect.stringMatching(/bundle.*If it is not installed.*npm install prom-client@15$/) as unknown,
   })
 })
 
@@ -35,7 +35,7 @@ test.each([
 })
 
 test('a bundle that has left a package out does not say whether it is installed', () => {
-  const failure = failureOf('Dynamic require of "undici" is not supported')
+  const failure = failureOf('Dynamic require of "prom-client" is not supported')
   expect(failure).toMatchObject({ code: 'ROLLCALL_PACKAGE_ABSENT' })
   expect(String(failure)).toMatch(/must include it$/)
 })

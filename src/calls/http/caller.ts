@@ -45,8 +45,8 @@ export class Caller {
   #closing: Promise<void> | undefined
   #onIdle = (): void => undefined
 
-  /** Throws `ROLLCALL_PACKAGE_ABSENT` or `ROLLCALL_PACKAGE_MISMATCH`. */
   constructor(registry: Registry, options: ResolvedCallerOptions, oneService?: OneService) {
+    // Loading takes time, which the first call should not have to wait for.
     undici()
     const clock = (this.clock = registry.clock)
     const budgets = new GenerationCache<string, RetryBudget>(MAX_BUDGETS)

@@ -25,10 +25,9 @@ const closes = new WeakMap<Error, Close>()
 
 /** Undefined for any other error. */
 export function closeOf(error: NodeJS.ErrnoException): Close | undefined {
-  if (error.message.endsWith('NGHTTP2_REFUSED_STREAM')) return 'refused'
-  if (!error.message.endsWith('"GOAWAY" frame received with code 0')) return closes.get(error)
-  // At GOAWAY, undici fails only the requests that were not accepted. Before 8.2 it fails all, with the code of a socket error.
-  return error.code === 'UND_ERR_INFO' ? 'refused' : 'idle'
+  // At GOAWAY, undici fails only the requests that were not accepted.
+  const isRefused = /(?:NGHTTP2_REFUSED_STREAM|"GOAWAY" frame received with code 0)$/.test(error.message)
+  return isRefused ? 'refused' : closes.get(error)
 }
 
 /** Connections to one instance. */
@@ -76,7 +75,7 @@ export function openPool(
     const all = { ...given, connect: watching }
     return options.factory?.(url, all) ?? new (undici().Client)(url, all)
   }
-  const pool = new (undici().Pool)(origin, { ...withH2c(options), factory })
+  const pool = new (undici().Pool)(origin, { ...options, factory })
   const checkUse = (): void => {
     if (pool.stats.connected + pool.stats.size === 0) unused()
   }
@@ -86,12 +85,6 @@ export function openPool(
     close: () => pool.close(() => undefined),
   }
 }
-
-/** Before undici 8.2, a `Pool` does not pass the option `useH2c` on to its connections. */
-const withH2c = (options: Pool.Options & { readonly useH2c?: boolean }): Pool.Options =>
-  options.useH2c === true && typeof options.connect !== 'function'
-    ? { ...options, connect: { ...options.connect, useH2c: true } as never }
-    : options
 
 /** @param writer - has the context of the call that opened it, until its first write. A mock of sockets finds the caller by that. */
 function watch(socket: Socket & { readonly alpnProtocol?: unknown }, writer: Context[]): void {

@@ -1,4 +1,4 @@
-import { Dispatcher } from 'undici'
+import type { Dispatcher } from 'undici'
 import { isError } from '../../base/realms.ts'
 import { checkOptions } from '../../base/validation.ts'
 import type { Registry } from '../../registry/registry.ts'
@@ -8,13 +8,13 @@ import { DEFAULT_DOMAIN, planOf, REQUEST_FIELDS, resolveFetchOptions } from './o
 import type { CallPlan, FetchOptions, RequestOptions } from './options.ts'
 import { globalFetch } from './other-urls.ts'
 import { Route, withOneLength, type ClientParts } from './route.ts'
+import { undici } from './undici-api.ts'
 
 /**
  * Creates an undici dispatcher that calls services. `http://billing.rollcall/invoices/7` goes to an instance of `Billing`.
  * Other URLs work as usual. Use it with `undici.request`, `fetch` or `setGlobalDispatcher`.
  *
- * A failed call gives a `CallError`. Throws as `registry.lookup` for invalid options, and `ROLLCALL_PACKAGE_MISMATCH`
- * if undici is too old.
+ * A failed call gives a `CallError`. Throws as `registry.lookup` for invalid options.
  *
  * The global `fetch` wraps every error in a `TypeError`, whose `cause` is the `CallError`. A host name has no upper case, so
  * a call fails if two services differ only in case. Under a wrapper of `fetch` that merges or caches requests, as in
@@ -33,8 +33,10 @@ export function dispatcher(registry: Registry, options: FetchOptions = {}): Serv
   )
 }
 
+const Base: typeof Dispatcher = undici().Dispatcher
+
 /** See `dispatcher`. */
-export class ServiceDispatcher extends Dispatcher {
+export class ServiceDispatcher extends Base {
   // Not `#private`: `compose` of undici wraps a dispatcher in a proxy.
   private readonly parts: ClientParts
   private readonly route: Route

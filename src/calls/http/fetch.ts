@@ -25,7 +25,7 @@ export interface ServiceRequestInit<Service = string>
   extends Omit<RequestInit, 'dispatcher'>, RequestOptions<Service> {}
 
 /** A `fetch` that also calls services. Like `fetch`, it resolves with a response of any status. */
-export interface ServiceFetch {
+export interface ServiceFetch extends AsyncDisposable {
   /** `service://Billing/invoices/7` calls the service `Billing`. So does a URL from its response. Other URLs are fetched as usual. */
   (input: string | URL | Request, init?: ServiceRequestInit): Promise<Response>
   /** Calls a service by its definition. Its types and its schema apply, as in a lookup. */
@@ -53,8 +53,7 @@ const IS_OTHER_RUNTIME = 'bun' in process.versions || 'deno' in process.versions
  * Creates a `fetch` that calls services. Each attempt chooses an instance, and has the time-out that the instance declares.
  * A request that may be repeated gets the declared retries, each at another instance.
  *
- * A failed call rejects with a `CallError`. Throws as `registry.lookup` for invalid options, and
- * `ROLLCALL_PACKAGE_ABSENT` or `ROLLCALL_PACKAGE_MISMATCH` without undici 8.
+ * A failed call rejects with a `CallError`. Throws as `registry.lookup` for invalid options.
  *
  * Write unusual characters of a name with `encodeURIComponent`. Without a matching instance, a call fails at once, unless
  * this process was paused and its node has not caught up yet.
@@ -157,7 +156,8 @@ export function createServiceFetch(
     }
   }
 
-  return Object.assign(serviceFetch, { close: () => caller.close() })
+  const close = (): Promise<void> => caller.close()
+  return Object.assign(serviceFetch, { close, [Symbol.asyncDispose]: close })
 }
 
 /** `fetch` ignores unknown options. With this one, the call would reach another version in silence. */

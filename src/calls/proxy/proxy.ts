@@ -75,8 +75,7 @@ const MAX_PIPELINED = 32
  * - The connection to an instance may close after `HEAD`, and after a 304 with a length.
  * - If retries are left when all instances have been tried, one of them gets the request again.
  *
- * Rejects with `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_INVALID_REQUIREMENT` or `ROLLCALL_CLOSED`, with
- * `ROLLCALL_PACKAGE_MISMATCH` if undici is older than version 8, or with
+ * Rejects with `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_INVALID_REQUIREMENT` or `ROLLCALL_CLOSED`, or with
  * `ROLLCALL_START_FAILED` if it cannot listen.
  *
  * @example
@@ -85,7 +84,7 @@ const MAX_PIPELINED = 32
 export async function serveProxy(registry: Registry, options: ProxyOptions): Promise<ServiceProxy> {
   checkRegistry(registry)
   const resolved = resolveProxyOptions(options)
-  // Before it listens.
+  // A bundle may be unable to load it. That must not leave a server that listens.
   undici()
   const table = new RouteTable(registry, options.routes)
   const { host, port, headersTimeoutMs, requestTimeoutMs } = resolved

@@ -52,7 +52,6 @@ async function startProxy(
     (typeof routes === 'string'
       ? readJsonFile(routes, (message) => log.warn(message))
       : routes) as readonly ProxyRoute[]
-  // Without undici, the loader of optional packages says what to install.
   const { serveProxy } = await import('../../calls/proxy/proxy.ts')
   const proxy = await serveProxy(registry, { ...options, routes: readRoutes() })
   proxy.on('request', requestLogger(log))
