@@ -115,9 +115,9 @@ const real = (
  * - `package`, `released`: import rules and the contents of the package, and the guards of what is released
  * - `install`, `embedding`: the packed package as users install it, and under real tools. Each has its own configuration
  * - `hostile`, `fuzz`: members that lie, and messages that are changed at random
- * - `soak`, `smoke`: a long run with random faults, and a short run of both versions of libp2p
+ * - `soak`, `smoke`: a long run with random faults, and a short run of both versions of gossipsub
  * - `windows`: the set-up of Wine, and the session of the README without a shell
- * - `libp2p3`: libp2p 3, which the tests use next to the libp2p 2 of rollcall itself
+ * - `libp2p2`: the packages of libp2p 2, with which `released` builds earlier releases
  * - `support`: shared helpers, and the set-up of Vitest
  */
 export default defineConfig(({ mode }) => {

@@ -1,15 +1,15 @@
-import { gossipsub } from '@chainsafe/libp2p-gossipsub'
-import { noise } from '@chainsafe/libp2p-noise'
-import { yamux } from '@chainsafe/libp2p-yamux'
+import { gossipsub } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
+import { noise } from '@libp2p/noise'
 import { tcp } from '@libp2p/tcp'
+import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
 import { createRegistry, type Registry } from 'rollcall'
 import { fromLibp2p, type FromLibp2pOptions } from 'rollcall/libp2p'
 
 // Runs a registry on your own libp2p node. Use this if the node also needs your own protocols or special options.
 // The libp2p defaults of most options below cause problems in a cluster, without any error message.
-// These versions work together: libp2p 2, gossipsub 14, noise 16, yamux 7, tcp 10 and identify 3.
+// These versions work together: libp2p 3, gossipsub 17, noise 17, yamux 8, tcp 11 and identify 4.
 
 /** Does not start the node, so rollcall starts and stops it. If you start it yourself, you must also stop it. */
 function createNode() {
@@ -53,10 +53,6 @@ function createNode() {
         // Unlimited by default. A malicious member could then use up the memory of this node.
         // The topic ends with the name of the cluster. Add the topics of your own protocols.
         allowedTopics: ['rollcall/rollcall/2'],
-        decodeRpcLimits: {
-          ...{ maxSubscriptions: 1_000, maxMessages: 5_000, maxControlMessages: 5_000, maxPeerInfos: 16 },
-          ...{ maxIhaveMessageIDs: 5_000, maxIwantMessageIDs: 5_000, maxIdontwantMessageIDs: 5_000 },
-        },
       }),
     },
   })

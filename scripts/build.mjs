@@ -23,9 +23,6 @@ const OPTIONAL = {
 /** The optional packages of `rollcall/presence/browser`. The user's bundler finds them. */
 const FOR_BROWSERS = ['partysocket', 'phoenix']
 
-/** The dependencies that make up the libp2p node. */
-const LIBP2P = /^(?:@chainsafe\/|@libp2p\/|@multiformats\/|libp2p$|uint8array)/
-
 const manifest = JSON.parse(await readFile('package.json', 'utf8'))
 const { exports, bin, dependencies } = manifest
 const nameOf = (file) => file.replace(/^\.\/dist\/|\.js$/g, '')
@@ -87,7 +84,7 @@ async function buildWithLicences({ plugins, ...options }) {
 async function buildModules() {
   await buildWithLicences({
     input: inputOf([...entries, [nameOf(bin.rollcall), nameOf(bin.rollcall)]]),
-    external: partOf([...Object.keys(dependencies).filter((name) => !LIBP2P.test(name)), ...FOR_BROWSERS]),
+    external: partOf([...Object.keys(dependencies), ...FOR_BROWSERS]),
     plugins: [pagePlugin, optionalPackages('esm')],
     output: { dir: 'dist', format: 'esm', chunkFileNames: 'chunks/[name]-[hash].js', comments },
   })

@@ -90,10 +90,9 @@ export async function createLibp2p3Node({
   readonly refuses: (peer: string) => boolean
   readonly muxer?: { readonly keepAliveInterval?: number }
 }) {
-  const { createLibp2p, gossipsub, identify, noise, preSharedKey, tcp, yamux } =
-    await import('../libp2p3/index.ts')
+  const { createLibp2p, gossipsub, identify, noise, preSharedKey, tcp, yamux } = await import('./libp2p.ts')
   const isStranger = (peer: { toString(): string }): boolean => refuses(peer.toString())
-  const privateKey = identityFile === undefined ? undefined : await loadLibp2p3Key(identityFile)
+  const privateKey = identityFile === undefined ? undefined : await loadIdentity(identityFile)
   return createLibp2p({
     start: false,
     ...(privateKey === undefined ? {} : { privateKey }),
@@ -126,11 +125,4 @@ export async function createLibp2p3Node({
       }),
     },
   })
-}
-
-/** The key of an identity file, as an object of libp2p 3. */
-async function loadLibp2p3Key(identityFile: string) {
-  const { privateKeyFromProtobuf } = await import('../libp2p3/index.ts')
-  const { privateKeyToProtobuf } = await import('@libp2p/crypto/keys')
-  return privateKeyFromProtobuf(privateKeyToProtobuf(await loadIdentity(identityFile)))
 }

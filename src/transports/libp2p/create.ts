@@ -8,6 +8,7 @@ import {
   resolveMeshOptions,
   resolveNodeOptions,
   type FromLibp2pOptions,
+  type Libp2pNode,
   type Libp2pTransportOptions,
   type ResolvedMesh,
   type ResolvedNode,
@@ -16,7 +17,6 @@ import { borrowedOrigin } from './origin/borrowed-origin.ts'
 import type { OwnOrigin } from './origin/own-origin.ts'
 import { checkAllowedTopics } from './stack/internals/gossip-settings.ts'
 import { warnOfMissingFields } from './stack/internals/missing-fields.ts'
-import type { Libp2pNode } from './stack/libp2p-node.ts'
 import { refuseFrozenIntrinsics } from './stack/polyfill.ts'
 import { checkStack } from './stack/stack-check.ts'
 import { Libp2pTransport } from './transport.ts'
@@ -70,8 +70,8 @@ export async function libp2pTransport(options: Libp2pTransportOptions = {}): Pro
 }
 
 /**
- * Creates a transport on a libp2p node that you created. Supported are libp2p 2 with @chainsafe/libp2p-gossipsub 14,
- * and libp2p 3 with @libp2p/gossipsub 17. If the node is not started, the transport starts it and later stops it.
+ * Creates a transport on a node that you created, of libp2p 3 with @libp2p/gossipsub 17. If the node is not started, the
+ * transport starts it and later stops it.
  *
  * You also choose the settings of the node. With more than ten nodes on one host, gossipsub needs at least
  * `scoreParams: { IPColocationFactorWeight: 0 }`. Otherwise it drops all messages without an error. The event `problem`

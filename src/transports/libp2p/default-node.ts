@@ -1,5 +1,6 @@
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { identify } from '@libp2p/identify'
+import type { MultiaddrConnection } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
@@ -12,16 +13,15 @@ import {
   withoutPeerId,
 } from './addresses.ts'
 import { loadIdentity } from './storage/identity-file.ts'
-import { checkedYamux } from './stack/internals/frame-check.ts'
+import { checkedYamux } from './stack/flood-check.ts'
 import { gossipService } from './stack/gossip-service.ts'
 import { withListeners } from './stack/internals/listeners.ts'
-import type { RawConnection } from './stack/key-trial.ts'
 import type { PeerIdLike } from './stack/libp2p-node.ts'
 import type { ResolvedMesh, ResolvedNode } from './options.ts'
 import { MAX_PATIENCE } from '../shared/settings.ts'
 import { provideChannelUnref } from './stack/polyfill.ts'
-import { secretProtector } from './stack/pre-shared-key.ts'
-import { checkStack } from './stack/stack-check.ts'
+import { SecretProtector } from './stack/pre-shared-key.ts'
+import type { CheckedStack } from './stack/stack-check.ts'
 import { ownOrigin, ownParts, type OwnOrigin, type OwnParts } from './origin/own-origin.ts'
 
 /** Time for a peer to send its first bytes. A flooded peer may let the connection wait for a second. */
@@ -30,7 +30,7 @@ const MAX_NONCE_MS = 2_500
 const MAX_IDENTIFY_BYTES = 64 * 1024
 
 /**
- * Builds the default libp2p node, not started: libp2p 2 over TCP with noise, yamux, identify and signed gossip.
+ * Builds the default libp2p node, not started: TCP with noise, yamux, identify and signed gossip.
  * Throws `ROLLCALL_IDENTITY_FILE` and `ROLLCALL_INVALID_ADDRESS`.
  */
 export async function createDefaultNode(options: ResolvedNode, mesh: ResolvedMesh): Promise<OwnOrigin> {
@@ -44,7 +44,8 @@ export async function createDefaultNode(options: ResolvedNode, mesh: ResolvedMes
     return addresses.filter((address) => ports.includes(endpointOf(address.toString())?.port))
   }
   const node = await createLibp2p({ ...settings, addresses: { ...settings.addresses, announceFilter } })
-  const origin = ownOrigin(checkStack(node, 'pubsub'), mesh, parts)
+  const stack: unknown = { node, ...node.services, privateKey: settings.privateKey }
+  const origin = ownOrigin(stack as CheckedStack, mesh, parts)
   return origin
 }
 
@@ -63,11 +64,8 @@ export async function defaultNodeSettings(
 ): Promise<Libp2pOptions> {
   const { identityFile } = options
   const listen = await Promise.all(options.listen.map(resolveListenAddress))
-  const inbound = new WeakSet<object>()
-  const key: unknown =
+  const privateKey =
     identityFile === undefined ? await generateKeyPair('Ed25519') : await loadIdentity(identityFile)
-  // The types of libp2p 2 do not know the latest version of its keys.
-  const privateKey = key as NonNullable<Libp2pOptions['privateKey']>
   const self = peerIdFromPrivateKey(privateKey).toString()
   const isRefused = (peer: string): boolean => {
     // The own id passes even if `allow` does not list it. A node whose `join` has its own address must complete that
@@ -77,10 +75,11 @@ export async function defaultNodeSettings(
     return true
   }
   // `allow` and `secret` may have changed during the handshake.
-  const isRefusedAtLast = (peer: PeerIdLike, connection: RawConnection): boolean =>
+  const isRefusedAtLast = (peer: PeerIdLike, connection: MultiaddrConnection): boolean =>
     isRefused(peer.toString()) || !connectionSecrets.admit(connection, peer.toString())
   // libp2p's 10 s to open a stream must not overrule the options for a slower network.
   const negotiationMs = Math.max(10_000, Math.ceil(mesh.memberGraceMs))
+  const longestDialMs = Math.ceil(MAX_PATIENCE * mesh.dialTimeoutMs)
   return {
     start: false,
     privateKey,
@@ -91,23 +90,20 @@ export async function defaultNodeSettings(
       }),
     ],
     connectionEncrypters: [questions.encrypter()],
-    streamMuxers: [checkedYamux()],
-    connectionProtector: secretProtector(
-      (connection) => (inbound.has(connection) ? access.secrets : fallback.next(connection.remoteAddr)),
-      Math.min(MAX_NONCE_MS, mesh.dialTimeoutMs / 2),
-      (connection) => inbound.has(connection),
-      (connection, reason) => {
-        // A failed dial is reported by the mesh, with the address that was dialled.
-        if (inbound.has(connection)) reports.refused(connection.remoteAddr.toString(), reason)
-      },
-      (connection, secret) => connectionSecrets.record(connection, secret),
-    ),
+    streamMuxers: [checkedYamux],
+    connectionProtector: () =>
+      new SecretProtector({
+        secretsFor: ({ direction, remoteAddr }) =>
+          direction === 'inbound' ? access.secrets : fallback.next(remoteAddr),
+        timeoutMs: Math.min(MAX_NONCE_MS, mesh.dialTimeoutMs / 2),
+        onMismatch: ({ direction, remoteAddr }, reason) => {
+          // A failed dial is reported by the mesh, with the address that was dialled.
+          if (direction === 'inbound') reports.refused(remoteAddr.toString(), reason)
+        },
+        onSecret: (connection, secret) => connectionSecrets.record(connection, secret),
+      }),
     connectionGater: {
       denyDialMultiaddr: () => false,
-      denyInboundConnection: (connection) => {
-        inbound.add(connection)
-        return false
-      },
       denyInboundEncryptedConnection: (peer, connection) => {
         if (isRefused(peer.toString())) return true
         gate.authenticated(connection.remoteAddr.toString())
@@ -127,8 +123,9 @@ export async function defaultNodeSettings(
       maxDialQueueLength: 5_000,
       inboundStreamProtocolNegotiationTimeout: negotiationMs,
       outboundStreamProtocolNegotiationTimeout: negotiationMs,
-      dialTimeout: mesh.dialTimeoutMs,
-      inboundUpgradeTimeout: MAX_PATIENCE * mesh.dialTimeoutMs,
+      // The signal of each dial has its limit. By default, libp2p would end a slow one after 6 s.
+      addressDialTimeout: longestDialMs,
+      inboundUpgradeTimeout: longestDialMs,
       // The mesh reconnects by itself. libp2p's own queue gives up within 0.6 s or exhausts its memory.
       reconnectRetries: 0,
     },

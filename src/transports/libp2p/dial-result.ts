@@ -70,7 +70,8 @@ function failureOf({ name, code, message }: ErrorLike): DialFailure {
   const text = String(message)
   if (/dial self/i.test(text)) return 'self'
   // Noise reports a wrong id as an encryption error, which keeps the message but not the error name.
-  if (name === 'UnexpectedPeerError' || /expected remote identity/i.test(text)) return 'other-identity'
+  if (name === 'UnexpectedPeerError' || /expected remote (?:identity|peer)/i.test(text))
+    return 'other-identity'
   if (isSecretFailure(text)) return 'other-secret'
   return UNREACHABLE_CODES.has(String(code)) || UNREACHABLE_NAMES.has(String(name))
     ? 'unreachable'
@@ -78,7 +79,7 @@ function failureOf({ name, code, message }: ErrorLike): DialFailure {
 }
 
 /**
- * Classifies the error of a failed dial, of libp2p 2 or 3.
+ * Classifies the error of a failed dial.
  * When the addresses failed for different reasons, the most specific reason wins.
  */
 export function dialFailure(error: unknown): DialFailure {
@@ -88,13 +89,21 @@ export function dialFailure(error: unknown): DialFailure {
   return 'unreachable'
 }
 
+/** The node that answered in the place of the dialled one. libp2p names it only in the text of its error. */
+export function otherNodeIn(error: unknown, dialled: NodeId | undefined): NodeId | undefined {
+  if (dialled === undefined || dialFailure(error) !== 'other-identity') return undefined
+  return dialMessage(error)
+    .match(/\b12D3KooW\w+/g)
+    ?.find((id) => id !== dialled)
+}
+
 export const wasRefused = (error: unknown): boolean =>
   innermostErrors(error).some(({ code }) => code === 'ECONNREFUSED')
 
 /** The messages of the innermost errors, without repeats, for logs and reports. */
 export function dialMessage(error: unknown): string {
   const messages = innermostErrors(error).map(({ message }) =>
-    String(message).replace(/^unexpected end of input$/i, 'it closed the connection'),
+    String(message).replace(/^unexpected EOF\b.*/i, 'it closed the connection'),
   )
   return [...new Set(messages)].join('; ')
 }

@@ -160,6 +160,13 @@ export interface Libp2pTransportOptions extends MeshOptions, AccessOptions {
   readonly maxHandshakesPerSecond?: number
 }
 
+/** A node of libp2p 3 that the caller created. Declared by shape, so that a node with any services fits. */
+export interface Libp2pNode {
+  readonly peerId: { toString(): string }
+  readonly status: string
+  readonly services: object
+}
+
 /** Options for a libp2p node that the caller builds. */
 export interface FromLibp2pOptions extends MeshOptions {
   /** Name of the gossipsub service in `node.services`. Default: 'pubsub'. */

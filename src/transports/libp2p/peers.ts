@@ -190,7 +190,7 @@ export class Peers {
     if (peer === this.#id) return 'alive'
     if (this.#events() === undefined) return 'unknown'
     if (isCheap && this.neighbours.has(peer))
-      return this.#book.wasReached(peer) ? 'alive' : this.connections.checkProcess(peer, true)
+      return this.connections.checkNeighbour(peer, this.#options.dialTimeoutMs)
     if (this.neighbours.isConnected(peer) && (await this.connections.identify(peer))) return 'alive'
     return this.neighbours.isConnected(peer) ? 'unknown' : this.connections.checkProcess(peer, isCheap)
   }

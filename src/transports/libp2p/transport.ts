@@ -30,7 +30,7 @@ import type { CheckedStack } from './stack/stack-check.ts'
 /** The connections of a removed secret close over this time. If all closed at once, the node could go down before it has new ones. */
 const RENEWAL_MS = 2_000
 
-/** The `Transport` port on a node of libp2p 2 or 3. It starts and stops the parts, and passes each call to one of them. */
+/** The `Transport` port on a libp2p node. It starts and stops the parts, and passes each call to one of them. */
 export class Libp2pTransport implements Transport {
   readonly id: NodeId
   /** @internal */

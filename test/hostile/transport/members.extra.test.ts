@@ -1,6 +1,5 @@
-import { yamux } from '@chainsafe/libp2p-yamux'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { afterEach, describe, expect, test, vi } from 'vitest'
+import { afterEach, describe, expect, test } from 'vitest'
 import type { NodeLike } from '../../../src/transports/libp2p/stack/libp2p-node.ts'
 import { createV2, delay, pubsubOf, Recorder, until } from '../../transports/libp2p/harness.ts'
 import { startVictim, type Victim } from './victim.ts'
@@ -23,13 +22,9 @@ async function startPair(): Promise<{ victim: Victim; attacker: NodeLike }> {
   return { victim, attacker: node }
 }
 
-/** Makes yamux in this process ignore answers to pings that it did not send. Otherwise it closes the connection. */
-function ignorePingAnswers(): void {
-  const log = Object.assign(() => undefined, { error: () => undefined, trace: () => undefined })
-  const factory = yamux({ enableKeepAlive: false })({ logger: { forComponent: () => log } } as never)
-  const prototype = Object.getPrototypeOf(factory.createStreamMuxer()) as { handlePingResponse: () => void }
-  const spy = vi.spyOn(prototype, 'handlePingResponse').mockReturnValue()
-  cleanups.push(() => spy.mockRestore())
+/** Makes yamux ignore answers to pings that it did not send. Otherwise it closes the connection. */
+function ignorePingAnswers(connection: object): void {
+  Object.assign(Reflect.get(connection, 'muxer') as object, { handlePingResponse: () => undefined })
 }
 
 /** Sends bytes on the gossip stream, as one RPC. Waits while the buffer of the stream is full. */
@@ -102,10 +97,10 @@ describe('a member cannot exhaust the memory of another', () => {
     ['a frame that never ends', 0, 0xffff_ffff, 60_000, 2_000],
     ['endless pings', 2, 1, 0, 500_000],
   ])('with %s', async (_what, type, length, bytes, frames) => {
-    ignorePingAnswers()
     const { victim, attacker } = await startPair()
     const before = await victim.state()
     const [connection] = attacker.getConnections()
+    ignorePingAnswers(connection!)
     const [stream] = connection!.streams
     const muxer = stream as unknown as { sendFrame(header: object, data: Uint8ArrayList): void }
     const streamID = type === 0 ? 9_999 : 0

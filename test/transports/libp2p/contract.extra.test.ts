@@ -1,23 +1,23 @@
-import * as libp2p3 from '../../libp2p3/index.ts'
+import { generateKeyPair } from '@libp2p/crypto/keys'
 import { transportContract } from '../contract/contract.ts'
 import { harnessOf, v2 } from './contract-harness.ts'
 import { createV3 } from './harness.ts'
 
-transportContract('libp2p 3', () => {
-  const keys = new Map<string, Awaited<ReturnType<typeof libp2p3.generateKeyPair>>>()
+transportContract('a node of the caller', () => {
+  const keys = new Map<string, Awaited<ReturnType<typeof generateKeyPair>>>()
   return harnessOf(async ({ identity, join }) => {
     const key =
-      (identity === undefined ? undefined : keys.get(identity)) ?? (await libp2p3.generateKeyPair('Ed25519'))
+      (identity === undefined ? undefined : keys.get(identity)) ?? (await generateKeyPair('Ed25519'))
     if (identity !== undefined) keys.set(identity, key)
     return createV3({ join }, key)
   })
 })
 
 let created = 0
-transportContract('libp2p 2 and 3 in one cluster', () =>
+transportContract('default nodes and nodes of the caller in one cluster', () =>
   harnessOf(async ({ identity, join }, directory) => {
     created += 1
-    // A node with a fixed identity always runs on libp2p 2, because the two versions store keys differently.
+    // A node with a fixed identity is always a default node, which has an identity file.
     if (identity !== undefined || created % 2 === 0) {
       return v2({ join, ...(identity === undefined ? {} : { identity }) }, directory)
     }

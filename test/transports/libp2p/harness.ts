@@ -1,8 +1,15 @@
+import { generateKeyPair } from '@libp2p/crypto/keys'
+import type { PrivateKey } from '@libp2p/interface'
+import { gossipsub, type GossipsubOpts } from '@libp2p/gossipsub'
+import { identify } from '@libp2p/identify'
+import { noise } from '@libp2p/noise'
+import { tcp } from '@libp2p/tcp'
+import { yamux } from '@libp2p/yamux'
+import { createLibp2p } from 'libp2p'
 import type { NodeId } from '../../../src/core/frame.ts'
 import type { RollcallError } from '../../../src/base/errors.ts'
 import type { Channel, ChannelPurpose, Transport, TransportEvents } from '../../../src/tracker/ports.ts'
 import { createDefaultNode } from '../../../src/transports/libp2p/default-node.ts'
-import * as libp2p3 from '../../libp2p3/index.ts'
 import { startStopwatch } from '../../support/stopwatch.ts'
 import type { NodeLike, PubsubLike } from '../../../src/transports/libp2p/stack/libp2p-node.ts'
 import {
@@ -21,16 +28,14 @@ export interface TestTransport {
   readonly node: NodeLike
 }
 
-type Key3 = Awaited<ReturnType<typeof libp2p3.generateKeyPair>>
-
-/** The default transport on libp2p 2, with access to its node. */
+/** The default transport, with access to its node. */
 export async function createV2(options: Libp2pTransportOptions = {}): Promise<TestTransport> {
   const mesh = resolveMeshOptions({ cluster: CLUSTER, ...options })
   const origin = await createDefaultNode(resolveNodeOptions(options), mesh)
   return { transport: new Libp2pTransport(origin, mesh), node: origin.stack.node }
 }
 
-export const SMALL_GOSSIP: Partial<libp2p3.GossipsubOpts> = {
+export const SMALL_GOSSIP: Partial<GossipsubOpts> = {
   D: 3,
   Dlo: 2,
   Dhi: 4,
@@ -41,19 +46,22 @@ export const SMALL_GOSSIP: Partial<libp2p3.GossipsubOpts> = {
   scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyWeight: 0 },
 }
 
-/** A libp2p 3 node, as a user would build it. */
-export async function createV3Node(privateKey?: Key3, clusters = ['rollcall', CLUSTER, `${CLUSTER}-other`]) {
-  return libp2p3.createLibp2p({
+/** A libp2p node, as a user would build it. */
+export async function createV3Node(
+  privateKey?: PrivateKey,
+  clusters = ['rollcall', CLUSTER, `${CLUSTER}-other`],
+) {
+  return createLibp2p({
     start: false,
-    privateKey: privateKey ?? (await libp2p3.generateKeyPair('Ed25519')),
+    privateKey: privateKey ?? (await generateKeyPair('Ed25519')),
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
-    transports: [libp2p3.tcp()],
-    connectionEncrypters: [libp2p3.noise()],
-    streamMuxers: [libp2p3.yamux()],
+    transports: [tcp()],
+    connectionEncrypters: [noise()],
+    streamMuxers: [yamux()],
     connectionManager: { inboundConnectionThreshold: 10_000 },
     services: {
-      identify: libp2p3.identify(),
-      pubsub: libp2p3.gossipsub({
+      identify: identify(),
+      pubsub: gossipsub({
         ...SMALL_GOSSIP,
         allowedTopics: clusters.map((cluster) => `rollcall/${cluster}/2`),
       }),
@@ -61,7 +69,7 @@ export async function createV3Node(privateKey?: Key3, clusters = ['rollcall', CL
   })
 }
 
-export async function createV3(options: FromLibp2pOptions = {}, key?: Key3): Promise<TestTransport> {
+export async function createV3(options: FromLibp2pOptions = {}, key?: PrivateKey): Promise<TestTransport> {
   const node = await createV3Node(key, [options.cluster ?? CLUSTER])
   const transport = await fromLibp2p(node, { cluster: CLUSTER, ...options })
   return { transport, node: node as unknown as NodeLike }

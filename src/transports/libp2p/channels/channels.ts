@@ -1,20 +1,21 @@
 import { setMaxListeners } from 'node:events'
+import type { Stream } from '@libp2p/interface'
 import { isError } from '../../../base/realms.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import { MAX_PROBE_BYTES } from '../../../core/scale.ts'
 import { RollcallError } from '../../../base/errors.ts'
 import type { Channel, ChannelPurpose } from '../../../tracker/ports.ts'
 import { systemClock } from '../../../base/time/system.ts'
+import { byteStreamOf } from '../stack/byte-stream.ts'
 import type { ConnectionLike, NodeLike } from '../stack/libp2p-node.ts'
 import type { CheckedStack } from '../stack/stack-check.ts'
 import { PacedStream } from './paced-stream.ts'
-import { StreamAdapter } from './stream-adapter.ts'
-import { FramedChannel, type ByteStream, type ChannelLimits } from './framed-channel.ts'
+import { FramedChannel, type ChannelLimits } from './framed-channel.ts'
 import { protocolOf } from '../protocols.ts'
 
 const PURPOSES: readonly ChannelPurpose[] = ['sync', 'probe', 'view']
 /** Open channels per peer, purpose and direction. The tracker opens a handful; the rest is for channels that close slowly. */
-const MAX_CHANNELS = 64
+const STREAM_LIMITS = { maxInboundStreams: 64, maxOutboundStreams: 64 }
 
 /** What the gossip of a node knows of its links. */
 interface Links {
@@ -26,7 +27,6 @@ interface Links {
 /** Accepts and opens the channels of one node. */
 export class Channels {
   readonly #node: NodeLike
-  readonly #adapter: StreamAdapter
   readonly #cluster: string
   readonly #limits: ChannelLimits
   readonly #links: () => Links | undefined
@@ -36,14 +36,13 @@ export class Channels {
   readonly #stopped = new AbortController()
 
   constructor(
-    { node, major }: CheckedStack,
+    { node }: CheckedStack,
     cluster: string,
     limits: ChannelLimits,
     links: () => Links | undefined,
   ) {
     this.#links = links
     this.#node = node
-    this.#adapter = new StreamAdapter(major)
     this.#cluster = cluster
     this.#limits = limits
     // One for each receipt that is on its way. Node warns above ten.
@@ -59,9 +58,9 @@ export class Channels {
   async listen(opened: (peer: NodeId, purpose: ChannelPurpose, channel: Channel) => void): Promise<void> {
     for (const purpose of PURPOSES) {
       const protocol = this.protocolOf(purpose)
-      await this.#adapter.handle(this.#node, protocol, MAX_CHANNELS, (connection, stream) => {
+      const accept = (stream: Stream, connection: ConnectionLike): void =>
         opened(connection.remotePeer.toString(), purpose, this.#add(connection, purpose, stream))
-      })
+      await this.#node.handle(protocol, accept, STREAM_LIMITS)
       this.#accepted.push(protocol)
     }
   }
@@ -76,7 +75,7 @@ export class Channels {
     const protocol = this.protocolOf(purpose)
     try {
       const startedAt = systemClock.now()
-      const stream = await this.#adapter.open(connection, protocol, MAX_CHANNELS, signal)
+      const stream = await connection.newStream(protocol, { signal })
       this.#links()?.measured(connection.remotePeer.toString(), systemClock.now() - startedAt)
       return this.#add(connection, purpose, stream)
     } catch (error) {
@@ -98,7 +97,8 @@ export class Channels {
     for (const channel of this.#open) channel.abort(this.#stopped.signal.reason as Error)
   }
 
-  #add(connection: ConnectionLike, purpose: ChannelPurpose, stream: ByteStream): FramedChannel {
+  #add(connection: ConnectionLike, purpose: ChannelPurpose, raw: Stream): FramedChannel {
+    const stream = byteStreamOf(raw)
     const [peer, links] = [connection.remotePeer.toString(), this.#links()]
     const askReceipt = (signal: AbortSignal): Promise<void> => this.flush(connection, signal)
     const paced =

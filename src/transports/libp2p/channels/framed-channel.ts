@@ -3,6 +3,7 @@ import { RollcallError } from '../../../base/errors.ts'
 import type { Channel } from '../../../tracker/ports.ts'
 import { setDeadline } from '../../../base/time/deadline.ts'
 import { systemClock } from '../../../base/time/system.ts'
+import type { ByteStream } from '../stack/byte-stream.ts'
 
 /** In place of a length: the sender has finished. Without it, a dropped connection would look like a clean end. */
 const END_MARK = 0xffff_ffff
@@ -13,19 +14,6 @@ const HEADER_BYTES = 4
 const PIECE_BYTES = 64 * 1024
 /** How long a closed channel waits for its peer to close in order. After that the stream is reset. */
 const LINGER_MS = 5_000
-
-/** A libp2p stream, the same for libp2p 2 and 3. Both directions have back-pressure. */
-export interface ByteStream {
-  /** Resolves when the stream has room again. Rejects when the stream is closed. Call it again only after that. */
-  write(bytes: Uint8Array): Promise<void>
-  /** The size for the next `write`, if the stream prefers small ones. */
-  readonly pieceBytes?: number
-  /** Received bytes. Ends when the peer closed its side or the connection dropped. Throws when the stream was reset. */
-  readonly chunks: AsyncIterator<Uint8Array>
-  /** Closes this side. Bytes already written still arrive. */
-  closeWrite(): Promise<void>
-  abort(reason: Error): void
-}
 
 type ProgressListener = Parameters<NonNullable<Channel['onProgress']>>[0]
 

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/time/clock.ts'
 import { LinkWindow } from '../../shared/link-window.ts'
-import type { ByteStream } from './framed-channel.ts'
+import type { ByteStream } from '../stack/byte-stream.ts'
 
 /**
  * A stream that sends no more than its first window needs no receipt, and most syncs are that small. On a link that is known to be full,

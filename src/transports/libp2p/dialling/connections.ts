@@ -12,7 +12,7 @@ import { beforeAbort } from '../../../base/time/waits.ts'
 import { mayDialName } from './address-kind.ts'
 import { isLoopback } from '../../../base/this-host.ts'
 import { endpointOf, multiaddrOf, peerIdOf, resolveHost, withoutPeerId } from '../addresses.ts'
-import { dialFailure, dialMessage, wasRefused, type DialResult } from '../dial-result.ts'
+import { dialFailure, dialMessage, otherNodeIn, wasRefused, type DialResult } from '../dial-result.ts'
 import type { NodeOrigin } from '../origin/node-origin.ts'
 import { checkProcess, isAnyPortOpen } from './tcp-check.ts'
 import type { ConnectionLike, DialOptions } from '../stack/libp2p-node.ts'
@@ -63,7 +63,7 @@ export class Connections {
   readonly #pending = new Set<AbortController>()
   #isStopped = false
 
-  /** @param admitsStranger - whether an unknown node may stay connected when it answers at this address of another one */
+  /** @param admitsStranger - whether to connect to an unknown node that answers at this address of another one */
   constructor(
     origin: NodeOrigin,
     book: PeerBook,
@@ -102,14 +102,13 @@ export class Connections {
       const peer = connection.remotePeer.toString()
       const handshakeMs = performance.now() - (handshake.beganAt ?? Infinity)
       this.#load().observe(handshakeMs / HANDSHAKE_ROUND_TRIPS, peer)
-      const expected = peerIdOf(addresses[0] ?? '') ?? peer
-      // libp2p 2 does not compare the ids.
-      if (peer === expected) return { ok: true, peer }
-      const isKnown = this.#book.isLearned(peer) || this.openTo(peer).length > 1
-      if (!isKnown && !addresses.map(withoutPeerId).some(this.#admitsStranger))
-        connection.abort(new Error('another node was dialled'))
-      return { ok: false, failure: 'other-identity', message: `node ${peer} answered` }
+      return { ok: true, peer }
     } catch (error) {
+      const other = this.#meetOthers(addresses, (error as AggregateError).errors, timeoutMs)
+      if (other !== undefined) {
+        const failure = other === this.#self ? 'self' : 'other-identity'
+        return { ok: false, failure, message: `node ${other} answered` }
+      }
       const failure = dialFailure(error)
       const isSlow = failure === 'unreachable' && handshake.beganAt !== undefined
       const isRefused = wasRefused(error)
@@ -123,24 +122,42 @@ export class Connections {
     }
   }
 
+  /**
+   * libp2p hangs up when another node answers than the dialled one. Often that is the same service after a restart, which may know
+   * no other node. So it is dialled by its own id. Returns the first such node.
+   *
+   * @param errors - one for each address
+   */
+  #meetOthers(
+    addresses: readonly string[],
+    errors: readonly unknown[],
+    timeoutMs: number,
+  ): NodeId | undefined {
+    const others = addresses.map((address, index) => {
+      const [other, place] = [otherNodeIn(errors[index], peerIdOf(address)), withoutPeerId(address)]
+      if (other !== undefined && other !== this.#self && this.#admitsStranger(place))
+        this.#dialEach([`${place}/p2p/${other}`], timeoutMs, {}).catch(() => undefined)
+      return other
+    })
+    return others.find((other) => other !== undefined)
+  }
+
   /** Opens a further connection to a neighbour, and closes it again. Resolves with true if the neighbour answered. */
   async dialAgain(peer: NodeId, timeoutMs: number): Promise<boolean> {
     const addresses = (this.#book.takeAddresses(peer) ?? []).map((address) => `${address}/p2p/${peer}`)
     const before = this.openTo(peer)
     const connection = await this.#dialEach(addresses, timeoutMs, { force: true }).catch(() => undefined)
     if (connection === undefined || before.includes(connection)) return false
-    const isPeer = connection.remotePeer.toString() === peer
     // One more round trip, so that the neighbour has seen the connection before it closes.
-    if (isPeer) await this.#identifyOn(connection, this.#checkMs)
+    await this.#identifyOn(connection, this.#checkMs)
     // The first connection may have closed meanwhile, and then this one has taken its place.
-    if (!isPeer || before.some(({ status }) => status === 'open'))
-      connection.abort(new Error('it was only a test'))
-    return isPeer
+    if (before.some(({ status }) => status === 'open')) connection.abort(new Error('it was only a test'))
+    return true
   }
 
   /**
    * Dials one address after the other. Each has a part of the time to answer. Otherwise the first one that does not would
-   * use up the time of the others (fixed in libp2p 3.2.1). The first is the most likely one, and has half of the time.
+   * use up the time of the others. The first is the most likely one, and has half of the time.
    */
   async #dialEach(
     addresses: readonly string[],
@@ -222,6 +239,16 @@ export class Connections {
     } catch {
       return false
     }
+  }
+
+  /**
+   * Checks whether dials to a neighbour are accepted. One that has dialled this node from another IP than it announces
+   * has no address at which a refusal would count. A handshake then shows which address is really its own.
+   */
+  async checkNeighbour(peer: NodeId, dialMs: number): Promise<Liveness> {
+    if (this.#book.wasReached(peer)) return 'alive'
+    if (this.#book.hasConnectedFromAddress(peer)) return this.checkProcess(peer, true)
+    return (await this.dialAgain(peer, dialMs)) ? 'alive' : 'unknown'
   }
 
   /**

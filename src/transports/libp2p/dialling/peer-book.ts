@@ -134,6 +134,12 @@ export class PeerBook {
     return this.addresses(peer).some((address) => this.#records.get(peer)?.proven.has(address))
   }
 
+  /** Whether the peer has connected from the host of one of its addresses. */
+  hasConnectedFromAddress(peer: NodeId): boolean {
+    const hosts = this.#records.get(peer)?.hosts
+    return this.addresses(peer).some((address) => hosts?.has(plainHost(endpointOf(address)?.host ?? '')))
+  }
+
   /** Whether a connection to the peer ever existed. */
   wasConnected(peer: NodeId): boolean {
     return (this.#records.get(peer)?.hosts.size ?? 0) > 0

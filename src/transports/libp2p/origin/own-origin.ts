@@ -48,7 +48,6 @@ export interface OwnOrigin extends NodeOrigin {
 export function ownOrigin(stack: CheckedStack, { advertise }: ResolvedMesh, parts: OwnParts): OwnOrigin {
   const { node, pubsub } = stack
   const { access, reports, gate, questions, fallback, connectionSecrets } = parts
-  const maintainHeartbeat = spareHeartbeat(pubsub)
   const checkAllow = (): void => {
     for (const item of access.rules.allow ?? [])
       if (!isLibp2pId(item)) reports.refused(item, noIdWarning('allow', item), 'ROLLCALL_INVALID_OPTION')
@@ -79,10 +78,7 @@ export function ownOrigin(stack: CheckedStack, { advertise }: ResolvedMesh, part
       pubsub.addEventListener('gossipsub:heartbeat', heartbeat)
       checkAllow()
     },
-    maintain() {
-      maintainHeartbeat()
-      connectionSecrets.forgetClosed()
-    },
+    maintain: spareHeartbeat(pubsub),
     peersWithRemovedSecret: () => connectionSecrets.peersWithRemovedSecret(),
     detach: () => Promise.resolve(),
     reload(changes) {

@@ -1,5 +1,5 @@
 import crypto from 'node:crypto'
-import { noise, pureJsCrypto } from '@chainsafe/libp2p-noise'
+import { noise, pureJsCrypto } from '@libp2p/noise'
 
 /**
  * Noise, with a cipher that this runtime has. By default, Noise takes ChaCha20-Poly1305 from `node:crypto`, but only

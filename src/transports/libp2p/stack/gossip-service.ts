@@ -2,10 +2,11 @@ import { gossipsub, type GossipsubOpts } from '@chainsafe/libp2p-gossipsub'
 import { FORWARDERS, GOSSIP } from '../../shared/settings.ts'
 import { topicOf } from '../protocols.ts'
 import type { ProblemReports } from '../problem-reports.ts'
+import { oldComponents, type Components } from './gossip-adapter.ts'
 import { limitControl } from './internals/control-limit.ts'
 import { openStreamsInParallel } from './internals/outbound-streams.ts'
 
-type GossipService = ReturnType<typeof gossipsub>
+type GossipService = (components: Components) => ReturnType<ReturnType<typeof gossipsub>>
 
 /**
  * The most parts of one RPC. A healthy node sends one subscription, and at most 5,000 messages or message ids, because
@@ -42,7 +43,7 @@ export function gossipService(cluster: string, reports: ProblemReports): GossipS
       `${Buffer.from(from ?? []).toString('latin1')}${Buffer.from(seqno ?? []).toString('latin1')}`,
     // The tracker decides which nodes are healthy. Scores would mute nodes that share a host or lack CPU time.
     scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyWeight: 0, decayInterval: 60_000 },
-    // No peer exchange: the peer store of libp2p 2 accepts a record that another peer has signed (js-libp2p#3570).
+    // No peer exchange: the mesh decides whom this node dials.
     scoreThresholds: { acceptPXThreshold: Infinity },
     // The mesh reconnects by itself. Tags would make libp2p's reconnect queue dial as well.
     tagMeshPeers: false,
@@ -56,7 +57,7 @@ export function gossipService(cluster: string, reports: ProblemReports): GossipS
     decodeRpcLimits: DECODE_LIMITS,
   })
   return (components) => {
-    const service = create(components)
+    const service = create(oldComponents(components))
     openStreamsInParallel(service)
     limitControl(service, (peer) => {
       const reason = 'dropped gossip of a peer that sends far more control data than a healthy node'

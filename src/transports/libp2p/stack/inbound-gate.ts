@@ -4,7 +4,7 @@ import { performance, setImmediate, setTimeout } from '../../../base/timers.ts'
 import { networkOf, RateLimiter } from '../../../base/rate-limiter.ts'
 import { systemClock } from '../../../base/time/system.ts'
 import { endpointOf } from '../addresses.ts'
-import { KEEP_ALIVE_MS } from './internals/frame-check.ts'
+import { KEEP_ALIVE_MS } from './flood-check.ts'
 import { changeListeners, interceptSockets, type Guest, type Transports } from './internals/tcp-server.ts'
 
 export interface InboundLimits {

@@ -1,45 +1,9 @@
+import type { Stream } from '@libp2p/interface'
+import type { Libp2pNode } from '../options.ts'
 import type { PrivateKeyLike } from './keys.ts'
 
-/** A peer id of libp2p 2 or 3. */
 export interface PeerIdLike {
   toString(): string
-}
-
-/** A libp2p node that the caller created. Declared by shape, so that nodes of libp2p 2 and 3 with any services fit. */
-export interface Libp2pNode {
-  readonly peerId: PeerIdLike
-  readonly status: string
-  readonly services: object
-}
-
-export interface StreamLike {
-  readonly protocol?: string | undefined
-  readonly direction: string
-  readonly status: string
-  readonly readStatus: string
-  readonly writeStatus: string
-  abort(reason: Error): void
-}
-
-/** A stream of libp2p 2. */
-export interface V2Stream extends StreamLike {
-  readonly source: AsyncIterable<{ subarray(): Uint8Array }>
-  sink(source: AsyncIterable<Uint8Array>): Promise<void>
-}
-
-/** A stream of libp2p 3. */
-export interface V3Stream extends StreamLike {
-  maxReadBufferLength: number
-  readonly writeBufferLength: number
-  readonly readBufferLength: number
-  send(bytes: Uint8Array): boolean
-  pause(): void
-  resume(): void
-  close(): Promise<void>
-  addEventListener(
-    type: string,
-    listener: (event: { data: { subarray(): Uint8Array }; error?: Error }) => void,
-  ): void
 }
 
 export interface ConnectionLike {
@@ -49,8 +13,8 @@ export interface ConnectionLike {
   readonly direction: string
   readonly status: string
   readonly timeline: { readonly open: number }
-  readonly streams: readonly StreamLike[]
-  newStream(protocol: string, options: object): Promise<StreamLike>
+  readonly streams: readonly Stream[]
+  newStream(protocol: string, options: object): Promise<Stream>
   close(): Promise<void>
   abort(reason: Error): void
 }
@@ -69,12 +33,16 @@ export interface NodeLike extends Libp2pNode {
   getMultiaddrs(): readonly { toString(): string }[]
   getConnections(): readonly ConnectionLike[]
   dial(address: unknown, options: DialOptions): Promise<ConnectionLike>
-  handle(protocol: string, handler: unknown, options: object): Promise<void>
+  handle(
+    protocol: string,
+    handler: (stream: Stream, connection: ConnectionLike) => void,
+    options: object,
+  ): Promise<void>
   unhandle(protocol: string): Promise<void>
   addEventListener(type: string, listener: (event: { readonly detail: unknown }) => void): void
   removeEventListener(type: string, listener: (event: { readonly detail: unknown }) => void): void
   readonly peerStore?: { delete(peer: unknown): Promise<void> }
-  /** Exists in the classes of libp2p 2 and 3, but not in their types. */
+  /** Exists in the class of libp2p, but not in its type. */
   readonly components?: {
     readonly privateKey?: PrivateKeyLike
     readonly addressManager?: { readonly _updatePeerStoreAddresses?: { readonly stop?: () => void } }
@@ -105,12 +73,12 @@ export interface GossipMessage {
   readonly data: Uint8Array
 }
 
-/**
- * The outbound gossip stream to a peer. Gossipsub 14 queues data in `pushable`, and holds one piece in `sendingData`
- * while the peer's window is full. Gossipsub 17 uses the write buffer of the stream.
- */
+/** Gossipsub 17 holds the stream of libp2p itself. Gossipsub 14 holds the wrapper of `gossip-adapter.ts`. */
+export type GossipStream = Stream | { readonly stream: Stream }
+
+/** The outbound gossip stream to a peer. Only gossipsub 14 has a queue before it. */
 export interface OutboundLike {
-  readonly rawStream: StreamLike & { readonly writeBufferLength?: number; readonly sendingData?: unknown }
+  readonly rawStream: GossipStream
   readonly pushable?: { readonly readableLength: number }
 }
 
@@ -130,16 +98,12 @@ export interface PubsubLike {
   readonly opts?: { readonly floodPublish?: boolean }
   readonly direct?: Set<string>
   readonly peers?: ReadonlyMap<string, unknown>
-  readonly streamsInbound?: ReadonlyMap<string, { readonly rawStream: StreamLike }>
+  readonly streamsInbound?: ReadonlyMap<string, { readonly rawStream: GossipStream }>
   readonly streamsOutbound?: ReadonlyMap<string, OutboundLike>
   /** Null: all topics. */
   readonly allowedTopics?: ReadonlySet<string> | null
-  readonly decodeRpcLimits?: Readonly<Record<string, number>>
 }
 
 export interface IdentifyLike {
   identify(connection: ConnectionLike, options: { readonly signal: AbortSignal }): Promise<unknown>
 }
-
-/** The major version of libp2p. Versions 2 and 3 differ in how streams are passed on, written and read. */
-export type MajorVersion = 2 | 3

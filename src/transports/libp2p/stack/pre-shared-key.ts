@@ -1,20 +1,19 @@
-import { preSharedKey } from '@libp2p/pnet'
+import { randomBytes } from 'node:crypto'
+import type { ConnectionProtector, MultiaddrConnection } from '@libp2p/interface'
+import { byteStream } from '@libp2p/utils'
 import { BoundedMap } from '../../../base/bounded-map.ts'
 import { setDeadline } from '../../../base/time/deadline.ts'
 import { systemClock } from '../../../base/time/system.ts'
 import { seedPatience } from '../../shared/settings.ts'
-import { NONCE_BYTES, once, protectWithAny, type Protector, type RawConnection } from './key-trial.ts'
 import type { DialOptions } from './libp2p-node.ts'
+import { Cipher, SecretConnection, type StartCheck } from './secret-connection.ts'
 import { SECRET_FAILURES } from './secret-failures.ts'
-import { swarmKey } from './swarm-key.ts'
+import { keyOfSecret } from './swarm-key.ts'
 
-type Factory = ReturnType<typeof preSharedKey>
-type Protect = Protector['protect']
-type Source = RawConnection['source']
-/** libp2p passes on the options of the dial. */
-type DialProgress = Parameters<Protect>[1] & Pick<DialOptions, 'onProgress'>
+/** With a secret, each side first sends this many random bytes, and waits for those of the other side. */
+const NONCE_BYTES = 24
 
-/** The first bytes of every connection, after decryption if there is a secret. */
+/** The first bytes of every connection, after decryption if there is a secret. The dialler sends them first. */
 const HELLO = Buffer.from('\x13/multistream/1.0.0\n', 'latin1')
 
 /** Before it has an answer, a node sends only its random bytes, `HELLO` and the name of one protocol. */
@@ -29,119 +28,6 @@ const MAX_SILENT_ADDRESSES = 256
 const CLOSED_WITHOUT_DATA = 'it closed the connection without any data'
 const NOT_ROLLCALL = 'the peer speaks another protocol, so it is not a rollcall node'
 
-/** Receives each connection whose first bytes show that the peer has another secret or none. */
-type MismatchListener = (connection: RawConnection, reason: string) => void
-
-/** Whether the bytes can be random. Text has no byte above 127. 24 random bytes have one, except in 1 of 16 million. */
-const isBinary = (bytes: Uint8Array): boolean => bytes.subarray(0, NONCE_BYTES).some((byte) => byte > 127)
-
-const isHello = (bytes: Uint8Array): boolean => HELLO.equals(bytes.subarray(0, HELLO.length))
-
-/** Passes on a source that was read in part. */
-async function* rest(iterator: AsyncIterator<Awaited<ReturnType<Source['next']>>['value']>): Source {
-  yield* { [Symbol.asyncIterator]: () => iterator } as Source
-}
-
-/** Calls `check` with the first chunk. It may throw. */
-async function* checkFirstChunk(source: Source, check: (bytes: Uint8Array) => void): Source {
-  const iterator = source[Symbol.asyncIterator]()
-  const first = await iterator.next()
-  if (first.done === true) return
-  check(first.value.subarray())
-  yield first.value
-  yield* rest(iterator)
-}
-
-/**
- * Checks that decrypted data starts with `HELLO`. With another key, it is random from the first byte.
- *
- * @param fault - creates the error for wrong data, or for a connection that ends before it has sent any
- */
-async function* checkHello(source: Source, fault: (cause: 'wrong' | 'ended') => Error): Source {
-  const iterator = source[Symbol.asyncIterator]()
-  for (let checked = 0; checked < HELLO.length;) {
-    const next = await iterator.next().catch(() => undefined)
-    if (next === undefined || next.done === true) throw fault('ended')
-    const bytes = next.value.subarray(0, HELLO.length - checked)
-    if (!HELLO.subarray(checked, checked + bytes.length).equals(bytes)) throw fault('wrong')
-    checked += bytes.length
-    yield next.value
-  }
-  yield* rest(iterator)
-}
-
-/**
- * Protects connections with the secret of the cluster, and finds out early why a peer cannot connect. libp2p itself
- * would read random bytes as a length, and wait for that much data until it times out.
- *
- * @param secrets - returns the secrets for a connection. The first is used to dial, and all are accepted. Without
- * any, connections are not protected, but a peer with a secret is still detected.
- * @param timeoutMs - how long a peer may take to send its random bytes. A flooded peer may let the connection wait.
- * In a dial, the time doubles after each silence of the address, as that of the whole dial does.
- * @param onSecret - receives each connection that has a secret, with that secret
- */
-export const secretProtector =
-  (
-    secrets: (connection: RawConnection) => readonly Uint8Array[],
-    timeoutMs: number,
-    isInbound: (connection: RawConnection) => boolean,
-    onMismatch: MismatchListener,
-    onSecret: (connection: RawConnection, secret: Uint8Array) => void,
-  ): Factory =>
-  (components) => {
-    const protect = (connection: RawConnection, waitMs: number): Protect => {
-      const candidates = secrets(connection)
-      const [first, ...others] = candidates.map((secret) =>
-        preSharedKey({ psk: swarmKey(secret), timeout: waitMs })(components),
-      )
-      if (first === undefined) return (isInbound(connection) ? acceptPlain : dialPlain)(onMismatch)
-      const onChoice = (index: number): void => {
-        const secret = candidates[index]
-        if (secret !== undefined) onSecret(connection, secret)
-      }
-      if (others.length > 0 && isInbound(connection))
-        return protectInbound([first, ...others], waitMs, onMismatch, onChoice)
-      onChoice(0)
-      return protectWith(first, onMismatch)
-    }
-    /** Dials in a row that got no bytes, by address. */
-    const silences = new BoundedMap<string, number>(MAX_SILENT_ADDRESSES)
-    const dial = async (connection: RawConnection, options: DialProgress = {}): ReturnType<Protect> => {
-      const { signal, onProgress } = options
-      // libp2p reports nothing between the TCP connection and Noise. The dial must know that its host has answered.
-      onProgress?.({ type: 'upgrader:protect-outbound-connection' })
-      const address = connection.remoteAddr.toString()
-      const before = silences.get(address) ?? 0
-      silences.delete(address)
-      // pnet ignores the signal, and its socket would keep the process alive after the node has stopped.
-      const abort = (): void => connection.abort(new SilentPeerError())
-      signal?.addEventListener('abort', abort)
-      try {
-        return await protect(connection, timeoutMs * seedPatience(before))(connection, options)
-      } catch (error) {
-        if (!(error instanceof SilentPeerError) && signal?.aborted !== true) throw error
-        silences.set(address, before + 1)
-        throw new SilentPeerError()
-      } finally {
-        signal?.removeEventListener('abort', abort)
-      }
-    }
-    return {
-      protect: (connection, options) =>
-        isInbound(connection)
-          ? protect(connection, timeoutMs)(connection, options)
-          : dial(connection, options),
-    }
-  }
-
-/** Reports a mismatch, and returns the error for it. The dial or the listener then closes the connection. */
-function refuse(connection: RawConnection, reason: string, onMismatch: MismatchListener): Error {
-  const error = new Error(reason)
-  onMismatch(connection, reason)
-  connection.abort(error)
-  return error
-}
-
 /** Named like libp2p's own error, which means that the peer is unreachable. */
 class SilentPeerError extends Error {
   override readonly name = 'TimeoutError'
@@ -151,109 +37,170 @@ class SilentPeerError extends Error {
   }
 }
 
-/** The error for a peer that did not send its random bytes. Without a cause, because reports show the innermost error. */
-const noNonceError = ({ name }: Error): Error =>
-  name === 'TimeoutError' ? new SilentPeerError() : new Error(CLOSED_WITHOUT_DATA)
+/** Whether the bytes can be random. Text has no byte above 127. 24 random bytes have one, except in 1 of 16 million. */
+const isBinary = (bytes: Uint8Array): boolean => bytes.subarray(0, NONCE_BYTES).some((byte) => byte > 127)
+
+/** Whether the bytes agree with `HELLO`, as far as both go. */
+const fitsHello = (bytes: Uint8Array): boolean =>
+  HELLO.subarray(0, bytes.length).equals(bytes.subarray(0, HELLO.length))
+
+const isHello = (bytes: Uint8Array): boolean => bytes.length >= HELLO.length && fitsHello(bytes)
 
 /** Whether these are the first bytes of a node with a secret. Other programs send text, or more bytes at once. */
-const isNonce = (bytes: Uint8Array): boolean =>
-  bytes.length === NONCE_BYTES && !isHello(bytes) && isBinary(bytes)
+const isNonce = (bytes: Uint8Array): boolean => bytes.length === NONCE_BYTES && isBinary(bytes)
 
-/** Waits for the first bytes of a connection. `source` still has them. */
-async function peek(connection: RawConnection): Promise<{ start: Uint8Array; source: Source }> {
-  const iterator = connection.source[Symbol.asyncIterator]()
-  const first = await iterator.next().catch(() => undefined)
-  if (first === undefined || first.done === true) throw new Error(CLOSED_WITHOUT_DATA)
-  const source = (async function* () {
-    yield first.value
-    yield* rest(iterator)
-  })()
-  return { start: first.value.subarray(), source }
-}
-
-const dialPlain =
-  (onMismatch: MismatchListener): Protect =>
-  (connection) => {
-    const checked = async function* (): Source {
-      const { start, source } = await peek(connection)
-      if (isNonce(start)) throw refuse(connection, SECRET_FAILURES.probablyMissingHere, onMismatch)
-      yield* source
-    }
-    return Promise.resolve({ ...connection, source: checked() })
-  }
-
-const acceptPlain =
-  (onMismatch: MismatchListener): Protect =>
-  async (connection, { signal } = {}) => {
-    const abort = (): void => connection.abort(new SilentPeerError())
-    signal?.addEventListener('abort', abort)
-    try {
-      const { start, source } = await peek(connection)
-      if (!isNonce(start)) return { ...connection, source }
-      // The peer has a secret, and this node has none. It gets the unencrypted greeting before the close, so that it
-      // can report that reason too.
-      await connection.sink(once(HELLO))
-      throw refuse(connection, SECRET_FAILURES.probablyMissingHere, onMismatch)
-    } finally {
-      signal?.removeEventListener('abort', abort)
-    }
-  }
-
-/** Whether a node with any secret can begin like this. TLS, for example, sends more or fewer bytes. */
-const mayBeEncrypted = (start: Uint8Array): boolean =>
-  start.length >= NONCE_BYTES && start.length <= MAX_START_BYTES && isBinary(start)
-
-/** What the first bytes of a peer say, if they cannot be decrypted. */
+/** What the first bytes of a peer say, if they cannot be decrypted. TLS, for example, sends more or fewer than a node. */
 function wrongStart(start: Uint8Array): string {
   if (isHello(start)) return SECRET_FAILURES.missingThere
-  return mayBeEncrypted(start) ? SECRET_FAILURES.other : NOT_ROLLCALL
+  const mayBeEncrypted = start.length >= NONCE_BYTES && start.length <= MAX_START_BYTES && isBinary(start)
+  return mayBeEncrypted ? SECRET_FAILURES.other : NOT_ROLLCALL
 }
 
-/** Accepts every one of several secrets. */
-const protectInbound =
-  (
-    protectors: readonly Protector[],
-    timeoutMs: number,
-    onMismatch: MismatchListener,
-    onChoice: (index: number) => void,
-  ): Protect =>
-  async (connection) => {
-    let start: Uint8Array = new Uint8Array()
-    const source = checkFirstChunk(connection.source, (bytes) => (start = bytes))
-    const timer = setDeadline(systemClock, () => connection.abort(new SilentPeerError()), timeoutMs)
-    try {
-      const result = await protectWithAny(protectors, { ...connection, source }, HELLO)
-      if (typeof result === 'object') {
-        onChoice(result.index)
-        return result.connection
-      }
-      // The peer has closed the connection before it sent any encrypted data. Its secret is unknown then, so it counts
-      // as silent and not as a mismatch.
-      if (result === 'ended' && (start.length === 0 || isNonce(start))) throw new SilentPeerError()
-    } finally {
-      timer.cancel()
-    }
-    throw refuse(connection, wrongStart(start), onMismatch)
+/** Reads until `isEnough` says so, or until the connection ends. */
+async function readStart(
+  connection: MultiaddrConnection,
+  isEnough: (start: Uint8Array) => boolean,
+): Promise<Uint8Array> {
+  const reader = byteStream(connection)
+  let start = Buffer.alloc(0)
+  while (!isEnough(start)) {
+    const bytes = await reader.read().catch(() => null)
+    if (bytes === null) return start
+    start = Buffer.concat([start, bytes.subarray()])
+  }
+  reader.unwrap()
+  return start
+}
+
+export interface SecretRules {
+  /** The secrets of which the peer may use any. For a dial, that is at most one. */
+  secretsFor(connection: MultiaddrConnection): readonly Uint8Array[]
+  /** Time for a peer to send its random bytes. In a dial, it doubles after each silence of the address. */
+  readonly timeoutMs: number
+  /** The first bytes of a connection show that the peer has another secret or none. */
+  onMismatch(connection: MultiaddrConnection, reason: string): void
+  onSecret(connection: MultiaddrConnection, secret: Uint8Array): void
+}
+
+/**
+ * Protects connections with the secret of the cluster, and finds out early why a peer cannot connect. libp2p itself
+ * would read random bytes as a length, and wait for that much data until it times out. Without any secret, connections
+ * are not protected, but a peer with a secret is still detected.
+ */
+export class SecretProtector implements ConnectionProtector {
+  readonly #rules: SecretRules
+  /** Dials in a row that got no bytes, by address. */
+  readonly #silences = new BoundedMap<string, number>(MAX_SILENT_ADDRESSES)
+
+  constructor(rules: SecretRules) {
+    this.#rules = rules
   }
 
-const protectWith =
-  (protector: Protector, onMismatch: MismatchListener): Protect =>
-  async (connection, options) => {
-    /** What the peer sent first, before decryption. */
-    let start: Uint8Array = new Uint8Array()
-    const source = checkFirstChunk(connection.source, (bytes) => (start = bytes))
-    let protectedConnection: RawConnection
-    try {
-      protectedConnection = await protector.protect({ ...connection, source }, options)
-    } catch (error) {
-      if (start.length > 0) throw refuse(connection, wrongStart(start), onMismatch)
-      connection.abort(error as Error)
-      throw noNonceError(error as Error)
+  /** libp2p passes on the options of a dial. */
+  async protect(
+    connection: MultiaddrConnection,
+    { signal, onProgress }: Partial<DialOptions> = {},
+  ): Promise<MultiaddrConnection> {
+    // libp2p reports nothing between the TCP connection and Noise. The dial must know that its host has answered.
+    onProgress?.({ type: 'upgrader:protect-connection' })
+    const isDial = connection.direction === 'outbound'
+    const secrets = this.#rules.secretsFor(connection)
+    if (isDial && secrets.length === 0) return this.#dialPlain(connection)
+
+    const address = connection.remoteAddr.toString()
+    const silences = isDial ? (this.#silences.get(address) ?? 0) : 0
+    this.#silences.delete(address)
+    const waiting = { isOver: false }
+    const giveUp = (): void => {
+      waiting.isOver = true
+      connection.abort(new SilentPeerError())
     }
-    const checked = checkHello(protectedConnection.source, (cause) =>
-      cause === 'ended' && mayBeEncrypted(start)
-        ? new Error(SECRET_FAILURES.probablyOther)
-        : refuse(connection, wrongStart(start), onMismatch),
-    )
-    return { ...protectedConnection, source: checked }
+    const timeoutMs = this.#rules.timeoutMs * seedPatience(silences)
+    const timer = secrets.length === 0 ? undefined : setDeadline(systemClock, giveUp, timeoutMs)
+    signal?.addEventListener('abort', giveUp)
+    try {
+      if (timer === undefined) return await this.#acceptPlain(connection)
+      return await this.#encrypt(connection, secrets, () => timer.cancel())
+    } catch (error) {
+      if (!waiting.isOver || (error as Error).message !== CLOSED_WITHOUT_DATA) throw error
+      if (isDial) this.#silences.set(address, silences + 1)
+      throw new SilentPeerError()
+    } finally {
+      timer?.cancel()
+      signal?.removeEventListener('abort', giveUp)
+    }
   }
+
+  #dialPlain(connection: MultiaddrConnection): MultiaddrConnection {
+    // libp2p adds its own listener in this turn of the event loop, so it gets the same bytes.
+    connection.addEventListener(
+      'message',
+      ({ data }) => {
+        if (isNonce(data.subarray()))
+          connection.abort(this.#mismatch(connection, SECRET_FAILURES.probablyMissingHere))
+      },
+      { once: true },
+    )
+    return connection
+  }
+
+  async #acceptPlain(connection: MultiaddrConnection): Promise<MultiaddrConnection> {
+    const start = await readStart(connection, ({ length }) => length > 0)
+    if (start.length === 0) throw new Error(CLOSED_WITHOUT_DATA)
+    if (isNonce(start)) {
+      // The unencrypted greeting lets the peer report the reason too.
+      connection.send(HELLO)
+      return this.#refuse(connection, SECRET_FAILURES.probablyMissingHere)
+    }
+    connection.unshift(start)
+    return connection
+  }
+
+  /** The greeting of a dialler shows which secret it uses. So a stranger never gets a cipher that outlives this call. */
+  async #encrypt(
+    connection: MultiaddrConnection,
+    secrets: readonly Uint8Array[],
+    onNonce: () => void,
+  ): Promise<MultiaddrConnection> {
+    const isDial = connection.direction === 'outbound'
+    const ownNonce = randomBytes(NONCE_BYTES)
+    const count = NONCE_BYTES + (isDial ? 0 : HELLO.length)
+    connection.send(ownNonce)
+    const start = await readStart(connection, (bytes) => {
+      if (bytes.length >= NONCE_BYTES) onNonce()
+      return bytes.length >= count || isHello(bytes)
+    })
+    if (start.length === 0 || (!isDial && isNonce(start))) throw new Error(CLOSED_WITHOUT_DATA)
+    const [nonce, data] = [start.subarray(0, NONCE_BYTES), start.subarray(NONCE_BYTES)]
+    const fits = (secret: Uint8Array): boolean => {
+      using trial = new Cipher(nonce, keyOfSecret(secret))
+      return fitsHello(trial.apply(data.subarray(0, HELLO.length)))
+    }
+    const secret = start.length < count || isHello(start) ? undefined : secrets.find(fits)
+    if (secret === undefined) return this.#refuse(connection, wrongStart(start))
+
+    const checkAnswer: StartCheck = (answer) => {
+      if (answer === undefined && isNonce(start)) return new Error(SECRET_FAILURES.probablyOther)
+      return answer !== undefined && fitsHello(answer) ? undefined : new Error(wrongStart(start))
+    }
+    // Only the end of an open connection frees its ciphers.
+    if (connection.status !== 'open') throw checkAnswer(undefined) as Error
+    this.#rules.onSecret(connection, secret)
+    connection.unshift(data)
+    const key = keyOfSecret(secret)
+    const [inbound, outbound] = [new Cipher(nonce, key), new Cipher(ownNonce, key)]
+    return new SecretConnection(connection, inbound, outbound, isDial ? checkAnswer : undefined)
+  }
+
+  #mismatch(connection: MultiaddrConnection, reason: string): Error {
+    this.#rules.onMismatch(connection, reason)
+    return new Error(reason)
+  }
+
+  /** Closes in order, because a reset can drop the bytes from which the peer learns the reason. */
+  async #refuse(connection: MultiaddrConnection, reason: string): Promise<never> {
+    const error = this.#mismatch(connection, reason)
+    await connection.close().catch(() => undefined)
+    throw error
+  }
+}

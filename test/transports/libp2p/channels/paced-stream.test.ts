@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { VirtualClock } from '../../../../src/testing/index.ts'
-import type { ByteStream } from '../../../../src/transports/libp2p/channels/framed-channel.ts'
+import type { ByteStream } from '../../../../src/transports/libp2p/stack/byte-stream.ts'
 import { PacedStream } from '../../../../src/transports/libp2p/channels/paced-stream.ts'
 
 /** Sends bytes over a link in virtual time. */

@@ -235,16 +235,16 @@ describe('a secret', () => {
     await until('the connection is closed', () => socket.destroyed, 1_000)
   })
 
-  test.each([{ secret: SECRET }, {}])(
-    'a proxy with nothing behind it is reported as seen (%j)',
-    async (access) => {
-      const address = await listen(createServer((socket) => socket.resume().end()))
-      const node = await start({ ...access, join: address })
-      await until('the seed is reported', () => node.events.problems.length > 0)
-      expect(node.events.codes()).toEqual(['ROLLCALL_PEER_REFUSED'])
-      expect(node.events.problems[0]!.error.message).toMatch(/closed the connection without any data\)$/)
-    },
-  )
+  test.each([
+    [{ secret: SECRET }, /closed the connection without any data\)$/],
+    [{}, /\(it closed the connection\)$/],
+  ])('a proxy with nothing behind it is reported as seen (%j)', async (access, message) => {
+    const address = await listen(createServer((socket) => socket.resume().end()))
+    const node = await start({ ...access, join: address })
+    await until('the seed is reported', () => node.events.problems.length > 0)
+    expect(node.events.codes()).toEqual(['ROLLCALL_PEER_REFUSED'])
+    expect(node.events.problems[0]!.error.message).toMatch(message)
+  })
 
   test('a node without a secret does not report clients of other protocols', async () => {
     const node = await start()

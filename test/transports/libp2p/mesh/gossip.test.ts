@@ -6,7 +6,7 @@ import type { PubsubLike } from '../../../../src/transports/libp2p/stack/libp2p-
 import { bytes, delay } from '../harness.ts'
 
 describe('gossip', () => {
-  const open = { status: 'open', readStatus: 'ready', writeStatus: 'writing' }
+  const open = { status: 'open', readStatus: 'readable', writeStatus: 'writable' }
 
   function gossipTo(outbound: object): Gossip {
     const pubsub = {
@@ -22,12 +22,12 @@ describe('gossip', () => {
   }
 
   test.each([
-    ['gossipsub 14, queued', { rawStream: open, pushable: { readableLength: 1 } }],
+    ['gossipsub 14, queued', { rawStream: { stream: open }, pushable: { readableLength: 1 } }],
     [
       'gossipsub 14, held by the window',
-      { rawStream: { ...open, sendingData: {} }, pushable: { readableLength: 0 } },
+      { rawStream: { stream: { ...open, writableNeedsDrain: true } }, pushable: { readableLength: 0 } },
     ],
-    ['gossipsub 17', { rawStream: { ...open, writeBufferLength: 1 } }],
+    ['gossipsub 17', { rawStream: { ...open, writableNeedsDrain: true } }],
   ])('a flush waits for unsent data until gossip stops: %s', async (_where, outbound) => {
     const gossip = gossipTo(outbound)
     let isFlushed = false
@@ -39,8 +39,8 @@ describe('gossip', () => {
   })
 
   test.each([
-    ['nothing is queued', { rawStream: { ...open, writeBufferLength: 0 }, pushable: { readableLength: 0 } }],
-    ['the stream is closed', { rawStream: { ...open, writeStatus: 'closed', writeBufferLength: 1 } }],
+    ['nothing is queued', { rawStream: open, pushable: { readableLength: 0 } }],
+    ['the stream is closed', { rawStream: { ...open, writeStatus: 'closed', writableNeedsDrain: true } }],
   ])('a flush ends by itself when %s', async (_what, outbound) => {
     await gossipTo(outbound).flush()
   })

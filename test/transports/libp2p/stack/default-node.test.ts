@@ -5,6 +5,8 @@ import { defaultNodeSettings } from '../../../../src/transports/libp2p/default-n
 import { ownParts } from '../../../../src/transports/libp2p/origin/own-origin.ts'
 import { createV2, pubsubOf } from '../harness.ts'
 
+const openConnection = () => Object.assign(new EventTarget(), { status: 'open' }) as never
+
 test('a node announces a public address at which it listens', async () => {
   const { transport, node } = await createV2()
   const getAddrs = () => [multiaddr('/ip4/8.8.4.4/tcp/7400')]
@@ -16,7 +18,7 @@ test('a peer that `allow` no longer lists is refused at the end of its handshake
   const peer = 'a peer'
   const options = resolveNodeOptions({ allow: [peer] })
   const { connectionGater } = await defaultNodeSettings(options, resolveMeshOptions({}), ownParts(options))
-  const isRefused = () => connectionGater?.denyInboundUpgradedConnection?.(peer as never, {} as never)
+  const isRefused = () => connectionGater?.denyInboundUpgradedConnection?.(peer as never, openConnection())
   expect(isRefused()).toBe(false)
   options.access.change({ allow: new Set() })
   expect(isRefused()).toBe(true)
@@ -29,7 +31,7 @@ test('a connection whose secret was removed is refused at the end of its handsha
   const parts = ownParts(options)
   const { connectionGater } = await defaultNodeSettings(options, resolveMeshOptions({}), parts)
   const { secrets } = options.access
-  const connection = {} as never
+  const connection = openConnection()
   parts.connectionSecrets.record(connection, secrets[0]!)
   const areRefused = () => [
     connectionGater?.denyInboundUpgradedConnection?.('a peer' as never, connection),

@@ -2,7 +2,6 @@ import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { expect, test } from 'vitest'
 import { Keys } from '../../../../src/transports/libp2p/stack/keys.ts'
-import * as libp2p3 from '../../../libp2p3/index.ts'
 
 const CLUSTER = 'test'
 const SIGNED = new TextEncoder().encode('rollcall/2\ntest\nhello')
@@ -16,11 +15,8 @@ const node = id.toString()
 const keys = new Keys(privateKey, CLUSTER)
 const signature = keys.sign('hello')
 
-test.each([
-  ['libp2p 2', generateKeyPair],
-  ['libp2p 3', libp2p3.generateKeyPair],
-])('Keys signs and verifies like a private key of %s', async (_, generate) => {
-  const key = await generate('Ed25519')
+test('Keys signs and verifies like a private key of libp2p', async () => {
+  const key = await generateKeyPair('Ed25519')
   const own = new Keys(key, CLUSTER)
   const expected = Buffer.from(await key.sign(SIGNED)).toString('base64')
   expect(own.sign('hello')).toBe(expected)

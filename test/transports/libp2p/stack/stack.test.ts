@@ -1,8 +1,10 @@
-import { gossipsub, type GossipsubOpts } from '@chainsafe/libp2p-gossipsub'
-import { noise } from '@chainsafe/libp2p-noise'
-import { yamux } from '@chainsafe/libp2p-yamux'
+import { gossipsub as gossipsub14 } from '@chainsafe/libp2p-gossipsub'
+import { gossipsub } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
+import { noise } from '@libp2p/noise'
+import { preSharedKey } from '@libp2p/pnet'
 import { tcp } from '@libp2p/tcp'
+import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { afterEach, describe, expect, test, vi } from 'vitest'
@@ -10,7 +12,7 @@ import type { RollcallError } from '../../../../src/base/errors.ts'
 import { fromLibp2p, libp2pTransport, swarmKey } from '../../../../src/transports/libp2p/index.ts'
 import type { Libp2pNode } from '../../../../src/transports/libp2p/index.ts'
 import { startFailure } from '../../../../src/transports/libp2p/stack/node-lifecycle.ts'
-import * as libp2p3 from '../../../libp2p3/index.ts'
+import * as libp2p2 from '../../../libp2p2/index.ts'
 import { bytes, createV2, createV3Node, pubsubOf, Recorder, SMALL_GOSSIP, until } from '../harness.ts'
 
 const cleanups: (() => unknown)[] = []
@@ -19,31 +21,6 @@ afterEach(async () => {
 })
 
 const listen = { listen: ['/ip4/127.0.0.1/tcp/0'] }
-
-const LIMITED_GOSSIP: Partial<GossipsubOpts> = {
-  allowPublishToZeroTopicPeers: true,
-  allowedTopics: ['rollcall/rollcall/2'],
-  decodeRpcLimits: {
-    maxSubscriptions: 1_000,
-    maxMessages: 5_000,
-    maxIhaveMessageIDs: 5_000,
-    maxIwantMessageIDs: 5_000,
-    maxIdontwantMessageIDs: 5_000,
-    maxControlMessages: 5_000,
-    maxPeerInfos: 16,
-  },
-}
-
-/** A libp2p 2 node, as a user would build it. */
-const createV2Node = (gossip = LIMITED_GOSSIP) =>
-  createLibp2p({
-    start: false,
-    addresses: listen,
-    transports: [tcp()],
-    connectionEncrypters: [noise()],
-    streamMuxers: [yamux()],
-    services: { identify: identify(), pubsub: gossipsub(gossip) },
-  })
 
 async function refusalMessage(node: Libp2pNode, options = {}): Promise<string> {
   const error = await fromLibp2p(node, options).then(
@@ -56,35 +33,26 @@ async function refusalMessage(node: Libp2pNode, options = {}): Promise<string> {
 
 describe('a node with incompatible parts is rejected, and the error names the packages to install', () => {
   test('gossipsub 14 on libp2p 3', async () => {
-    const older: unknown = gossipsub()
-    const node = await libp2p3.createLibp2p({
-      start: false,
-      transports: [libp2p3.tcp()],
-      connectionEncrypters: [libp2p3.noise()],
-      streamMuxers: [libp2p3.yamux()],
-      services: { identify: libp2p3.identify(), pubsub: older as ReturnType<typeof libp2p3.gossipsub> },
-    })
-    expect(await refusalMessage(node)).toMatch(/libp2p 3 .*gossipsub for libp2p 2.*@libp2p\/gossipsub 17/)
-  })
-
-  test('gossipsub 17 on libp2p 2', async () => {
-    const newer: unknown = libp2p3.gossipsub(SMALL_GOSSIP)
+    const older: unknown = gossipsub14()
     const node = await createLibp2p({
       start: false,
       transports: [tcp()],
       connectionEncrypters: [noise()],
       streamMuxers: [yamux()],
-      services: { identify: identify(), pubsub: newer as ReturnType<typeof gossipsub> },
+      services: { identify: identify(), pubsub: older as ReturnType<typeof gossipsub> },
     })
-    expect(await refusalMessage(node)).toMatch(
-      /libp2p 2 .*gossipsub for libp2p 3.*@chainsafe\/libp2p-gossipsub 14/,
-    )
+    expect(await refusalMessage(node)).toMatch(/no gossipsub for libp2p 3 .*@libp2p\/gossipsub 17/)
+  })
+
+  test('libp2p 2', async () => {
+    const node = await libp2p2.createLibp2p({ start: false })
+    expect(await refusalMessage(node)).toMatch(/not a node of libp2p 3; .*@libp2p\/gossipsub 17/)
   })
 
   test('no gossipsub, or one under another name', async () => {
-    const node = await libp2p3.createLibp2p({
+    const node = await createLibp2p({
       start: false,
-      services: { identify: libp2p3.identify(), gossip: libp2p3.gossipsub() },
+      services: { identify: identify(), gossip: gossipsub() },
     })
     expect(await refusalMessage(node)).toMatch(/services\.pubsub.*@libp2p\/gossipsub 17/)
     await expect(fromLibp2p(node, { pubsub: 'gossip' })).resolves.toBeDefined()
@@ -103,17 +71,16 @@ describe('a node with incompatible parts is rejected, and the error names the pa
     const node = await createV3Node()
     const { pubsub } = node.services
     expect(await refusalMessage({ peerId: node.peerId, status: node.status, services: { pubsub } })).toMatch(
-      /libp2p node/,
+      /not a node of libp2p/,
     )
     Object.assign(node, { services: { pubsub } })
     expect(await refusalMessage(node)).toMatch(/identify/)
   })
 })
 
-describe.each([
-  ['2', () => createV2Node()],
-  ['3', () => createV3Node()],
-])('a libp2p %s node of the caller', (_line, create) => {
+describe('a libp2p node of the caller', () => {
+  const create = createV3Node
+
   test('is started and stopped by the transport if it was not started', async () => {
     const node = await create()
     const transport = await fromLibp2p(node)
@@ -210,24 +177,13 @@ describe.each([
   })
 })
 
-test('a gossipsub of the caller without limits is reported, with the options to set', async () => {
-  const events = new Recorder()
-  const transport = await fromLibp2p(await createV2Node({ emitSelf: false }), { cluster: 'shop' })
-  cleanups.push(() => transport.stop())
-  await transport.start(events)
-  expect(events.codes()).toEqual(['ROLLCALL_STACK_LIMITS'])
-  expect(events.problems[0]?.error.message).toMatch(
-    /allowedTopics with 'rollcall\/shop\/2' .*decodeRpcLimits .*maxSubscriptions, maxMessages/,
-  )
-})
-
 const createOpenV3Node = () =>
-  libp2p3.createLibp2p({
+  createLibp2p({
     addresses: listen,
-    transports: [libp2p3.tcp()],
-    connectionEncrypters: [libp2p3.noise()],
-    streamMuxers: [libp2p3.yamux()],
-    services: { identify: libp2p3.identify(), pubsub: libp2p3.gossipsub() },
+    transports: [tcp()],
+    connectionEncrypters: [noise()],
+    streamMuxers: [yamux()],
+    services: { identify: identify(), pubsub: gossipsub() },
   })
 
 test('gossipsub 17 without allowedTopics is reported', async () => {
@@ -240,6 +196,7 @@ test('gossipsub 17 without allowedTopics is reported', async () => {
   )
   await transport.start(events)
   expect(events.codes()).toEqual(['ROLLCALL_STACK_LIMITS'])
+  expect(events.problems[0]?.error.message).toContain("allowedTopics with 'rollcall/rollcall/2'")
 })
 
 test.each([
@@ -248,7 +205,7 @@ test.each([
 ])('%s stores %i messages of a foreign topic', async (_, count, create) => {
   const topic = 'rollcall/shop/2'
   const node = (await create()) as Parameters<typeof pubsubOf>[0]
-  const sender = await createV2Node({})
+  const sender = await createOpenV3Node()
   cleanups.push(
     () => node.stop(),
     () => sender.stop(),
@@ -278,7 +235,7 @@ test.each([
 })
 
 test('a gossipsub that does not accept the topic of the cluster is rejected', async () => {
-  const node = await createV2Node()
+  const node = await createV3Node()
   await expect(fromLibp2p(node, { cluster: 'shop' })).rejects.toMatchObject({
     code: 'ROLLCALL_STACK_MISMATCH',
     message: expect.stringContaining("add 'rollcall/shop/2'") as string,
@@ -288,15 +245,14 @@ test('a gossipsub that does not accept the topic of the cluster is rejected', as
 test('a libp2p 3 node with the swarm key joins a cluster that has a secret', async () => {
   const secret = 'correct horse battery staple'
   const a = await libp2pTransport({ secret })
-  const node = await libp2p3.createLibp2p({
+  const node = await createLibp2p({
     start: false,
     addresses: listen,
-    transports: [libp2p3.tcp()],
-    connectionEncrypters: [libp2p3.noise()],
-    // With a pre-shared key, libp2p 3 breaks streams with much data when the window grows.
-    streamMuxers: [libp2p3.yamux({ streamOptions: { maxStreamWindowSize: 256 * 1024 } })],
-    connectionProtector: libp2p3.preSharedKey({ psk: swarmKey(secret) }),
-    services: { identify: libp2p3.identify(), pubsub: libp2p3.gossipsub(SMALL_GOSSIP) },
+    transports: [tcp()],
+    connectionEncrypters: [noise()],
+    streamMuxers: [yamux()],
+    connectionProtector: preSharedKey({ psk: swarmKey(secret) }),
+    services: { identify: identify(), pubsub: gossipsub(SMALL_GOSSIP) },
   })
   cleanups.push(() => a.stop())
   await a.start(new Recorder())

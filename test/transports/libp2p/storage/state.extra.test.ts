@@ -2,13 +2,13 @@ import { once } from 'node:events'
 import { mkdir, mkdtemp, readdir, readFile, readlink, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { generateKeyPair } from '@libp2p/crypto/keys'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { CreateRegistryOptions } from '../../../../src/node/create-options.ts'
 import { createRegistry } from '../../../../src/node/create.ts'
 import type { Registry } from '../../../../src/registry/registry.ts'
 import { libp2pTransport } from '../../../../src/transports/libp2p/index.ts'
 import { encodeState, type KnownPeer } from '../../../../src/transports/libp2p/storage/state-file.ts'
-import * as libp2p3 from '../../../libp2p3/index.ts'
 import {
   crash,
   createV2,
@@ -135,7 +135,7 @@ describe('a node that restarts while no seed is running', () => {
   })
 
   test('finds them on a libp2p 3 node of the caller', async () => {
-    const key = await libp2p3.generateKeyPair('Ed25519')
+    const key = await generateKeyPair('Ed25519')
     const other = await start(await createV2())
     const first = await start(await createV3({ stateFile, join: other.transport.addresses() }, key))
     await untilNeighbours(first, other)

@@ -1,5 +1,5 @@
 // libp2p gives its components only to services, and none can be added to a node that the caller built. So these functions read
-// the field `components`. No version ends that, up to libp2p 3.3.11.
+// the field `components`. No version ends that, up to libp2p 3.6.2.
 import type { PrivateKeyLike } from '../keys.ts'
 import type { NodeLike } from '../libp2p-node.ts'
 

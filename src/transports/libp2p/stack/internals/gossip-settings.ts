@@ -39,17 +39,8 @@ export function checkAllowedTopics({ allowedTopics }: PubsubLike, topic: string)
   )
 }
 
-/** The options that a gossipsub of the caller needs against malicious members. Undefined if it has them. */
-export function missingLimits(pubsub: PubsubLike, topic: string): string | undefined {
-  const { allowedTopics, decodeRpcLimits = {} } = pubsub
-  // Gossipsub 17 limits the subscriptions of a peer, but still stores its messages of every topic.
-  const isTopicLimited = (allowedTopics ?? undefined) !== undefined
-  const unlimited = Object.entries(decodeRpcLimits).flatMap(([name, limit]) =>
-    Number.isFinite(limit) ? [] : [name],
-  )
-  const missing = [
-    ...(isTopicLimited ? [] : [`allowedTopics with '${topic}' and your own topics`]),
-    ...(unlimited.length === 0 ? [] : [`decodeRpcLimits with finite values for ${unlimited.join(', ')}`]),
-  ]
-  return missing.length === 0 ? undefined : missing.join(', and ')
-}
+/** The option that a gossipsub of the caller needs, because it stores the messages of every topic. Undefined if it has it. */
+export const missingLimits = ({ allowedTopics }: PubsubLike, topic: string): string | undefined =>
+  allowedTopics === undefined || allowedTopics === null
+    ? `allowedTopics with '${topic}' and your own topics`
+    : undefined

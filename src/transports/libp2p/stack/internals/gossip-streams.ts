@@ -1,16 +1,19 @@
 // Gossipsub does not tell whether its streams are open or empty, so these functions read its maps. Gossipsub 16.0.2 no longer
 // uses a closed stream. But no version has a public way to ask, up to 17.1.1.
+import type { Stream } from '@libp2p/interface'
 import type { NodeId } from '../../../../core/frame.ts'
-import type { OutboundLike, PubsubLike, StreamLike } from '../libp2p-node.ts'
+import type { GossipStream, OutboundLike, PubsubLike } from '../libp2p-node.ts'
 
-function isOpen(stream: StreamLike | undefined, side: 'readStatus' | 'writeStatus'): boolean {
+const streamOf = (held: GossipStream): Stream => ('stream' in held ? held.stream : held)
+
+function isOpen(held: GossipStream | undefined, side: 'readStatus' | 'writeStatus'): boolean {
+  const stream = held && streamOf(held)
   return stream?.status === 'open' && stream[side] !== 'closed' && stream[side] !== 'closing'
 }
 
 /** Whether a stream is open, and holds data that has not left for its socket. */
 export function holdsData({ rawStream, pushable }: OutboundLike): boolean {
-  const { writeBufferLength = 0, sendingData } = rawStream
-  const isWaiting = (pushable?.readableLength ?? 0) + writeBufferLength > 0 || Boolean(sendingData)
+  const isWaiting = (pushable?.readableLength ?? 0) > 0 || streamOf(rawStream).writableNeedsDrain
   return isWaiting && isOpen(rawStream, 'writeStatus')
 }
 

@@ -1,19 +1,20 @@
 import type { NodeId } from '../../../../core/frame.ts'
 import { noiseOfRuntime } from '../cipher.ts'
+import type { PeerIdLike } from '../libp2p-node.ts'
 
 type Encrypters = ReturnType<typeof noiseOfRuntime>
 
 /**
  * Lets a dial end as soon as it is known who answers. The second message of a Noise handshake has the key of that node.
- * Noise compares it with the key of the option `remotePeer`, and gives up if they differ. So the question costs few bytes,
+ * Noise compares its id with the option `remotePeer`, and gives up if they differ. So the question costs few bytes,
  * and the other node never sees a connection come and go. The public connection gater is asked only after the handshake.
- * No version ends this, up to libp2p 3.3.11.
+ * No version ends this, up to libp2p 3.6.2.
  */
 export class IdentityQuestions {
   /** By the multiaddr that is dialled. */
   readonly #open = new Map<string, (peer: NodeId) => boolean>()
 
-  /** The Noise encrypter of libp2p 2, whose handshakes ask these questions. */
+  /** The Noise encrypter, whose handshakes ask these questions. */
   encrypter(): Encrypters {
     const create = noiseOfRuntime()
     return (components) => {
@@ -22,10 +23,7 @@ export class IdentityQuestions {
       encrypter.secureOutbound = (connection, options) => {
         const goesOn = this.#open.get(String((connection as { readonly remoteAddr?: unknown }).remoteAddr))
         if (goesOn === undefined) return secureOutbound(connection, options)
-        // The text of an Ed25519 key is the id of its node.
-        const remotePeer: unknown = {
-          publicKey: { equals: (key: { toString(): string }) => goesOn(key.toString()) },
-        }
+        const remotePeer: unknown = { equals: (peer: PeerIdLike) => goesOn(peer.toString()) }
         return secureOutbound(connection, { ...options, remotePeer } as typeof options)
       }
       return encrypter

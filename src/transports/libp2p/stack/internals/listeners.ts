@@ -10,7 +10,7 @@ type OnLoopbackOnly = (where: string, cause: string) => void
 
 /**
  * Lets the listeners of libp2p's TCP transport take the first free port of a range, and never throw for their addresses.
- * No version ends this, up to @libp2p/tcp 11.0.28.
+ * No version ends this, up to @libp2p/tcp 11.0.37.
  *
  * @param ranges - libp2p must be told to listen at the first port of each
  */

@@ -30,7 +30,7 @@ export const changeListeners =
 
 /**
  * Takes each socket before libp2p sees it. The public connection gater comes too late: by then, libp2p has spent work on the
- * connection, and its time for the handshake runs. No version ends this, up to @libp2p/tcp 11.0.28.
+ * connection, and its time for the handshake runs. No version ends this, up to @libp2p/tcp 11.0.37.
  */
 export function interceptSockets(
   listener: Listener,

@@ -3,21 +3,20 @@ import { resolve } from 'node:path'
 import { beforeAll, expect, test } from 'vitest'
 import { projectWith, shell, writeFiles } from './project.ts'
 
-/** The newest releases. The other tests use the older ones of `test/libp2p3`. `docs/reference/libp2p.md` names both. */
+const { devDependencies } = JSON.parse(await readFile('package.json', 'utf8')) as {
+  devDependencies: Record<string, string>
+}
 const PACKAGES = [
-  'libp2p@3.6.2 @libp2p/gossipsub@17.2.9 @libp2p/identify@4.1.19',
-  '@libp2p/noise@17.0.3 @libp2p/pnet@3.0.27 @libp2p/tcp@11.0.32 @libp2p/yamux@8.0.3',
-]
+  'libp2p',
+  ...['gossipsub', 'identify', 'noise', 'pnet', 'tcp', 'yamux'].map((name) => `@libp2p/${name}`),
+].map((name) => `${name}@${devDependencies[name]}`)
 
 /** The start of a program: its imports, and the function `createNode`. */
 let preamble = ''
 let project = ''
 beforeAll(async () => {
   project = await projectWith(`${PACKAGES.join(' ')} @types/node@26`)
-  const example = (await readFile('examples/bring-your-own-libp2p.ts', 'utf8')).replaceAll(
-    "from '@chainsafe/libp2p-",
-    "from '@libp2p/",
-  )
+  const example = await readFile('examples/bring-your-own-libp2p.ts', 'utf8')
   preamble = example.slice(0, example.indexOf('async function createRegistryOnOwnNode'))
   await writeFiles(project, { 'example.mts': example })
 })
@@ -30,11 +29,11 @@ const run = (name: string, flags = ''): Promise<string> =>
     { tsc: resolve('node_modules/.bin/tsc') },
   )
 
-test('the example compiles and runs on the newest libp2p 3, with only its imports changed', async () => {
+test('the example compiles and runs in a project of its own', async () => {
   expect(await run('example')).toBe('Billing 1.0.0 is on provider, at http://127.0.0.1:8080')
 })
 
-test('with a secret, the newest libp2p 3 and the default node exchange megabytes, changes and a goodbye', async () => {
+test('with a secret, a node of the caller and the default node exchange megabytes, changes and a goodbye', async () => {
   const withSecret = preamble.replace(
     'start: false,',
     '$& connectionProtector: preSharedKey({ psk: swarmKey(secret) }),',
