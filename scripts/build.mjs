@@ -17,7 +17,6 @@ const OPTIONAL = {
   '@grpc/grpc-js': 'grpc',
   '@opentelemetry/api': 'opentelemetry',
   'prom-client': 'prom-client',
-  undici: 'undici',
 }
 
 /** The optional packages of `rollcall/presence/browser`. The user's bundler finds them. */
@@ -89,7 +88,7 @@ async function buildModules() {
     output: { dir: 'dist', format: 'esm', chunkFileNames: 'chunks/[name]-[hash].js', comments },
   })
   await mkdir('dist/optional-packages')
-  for (const name of Object.values(OPTIONAL))
+  for (const name of [...Object.values(OPTIONAL), 'undici'])
     await copyFile(`src/optional-packages/${name}.cjs`, `dist/optional-packages/${name}.cjs`)
 }
 
@@ -97,7 +96,7 @@ async function buildCommonJs() {
   await buildWithLicences({
     input: inputOf(entries),
     // These have CommonJS of their own.
-    external: partOf(['@bufbuild/protobuf', 'semver', ...FOR_BROWSERS]),
+    external: partOf(['@bufbuild/protobuf', 'semver', 'undici', ...FOR_BROWSERS]),
     plugins: [pagePlugin, optionalPackages('cjs')],
     output: {
       dir: 'dist/cjs',

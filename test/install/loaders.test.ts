@@ -37,7 +37,7 @@ const { createClient } = require('rollcall/service')`
 
 let project = ''
 beforeAll(async () => {
-  const peers = 'undici@8 prom-client@15 @opentelemetry/api@1 @grpc/grpc-js@1 partysocket@1 phoenix@1'
+  const peers = 'prom-client@15 @opentelemetry/api@1 @grpc/grpc-js@1 partysocket@1 phoenix@1'
   project = await projectWith(`${peers} jest@30 typescript@5.9 @types/node@26 esbuild@0.28`)
 })
 
@@ -126,17 +126,20 @@ test.each([
     `--banner:js="import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);"`,
   ],
   ['cjs', 'cjs', ''],
-])('esbuild bundles a service with the one peer that it uses, as %s', async (format, extension, flags) => {
-  const folder = await emptyFolder()
-  await writeFiles(project, { 'service.mjs': `${IMPORTS}\n${SERVICE}\nservice().then(console.log)` })
-  const file = join(folder, `service.${extension}`)
-  await shell(
-    project,
-    `npx esbuild service.mjs --bundle --platform=node --format=${format} --outfile=${file} ${flags}`,
-  )
-  expect(await shell(folder, `node ${file}`)).toBe('200')
-  expect(await readFile(file, 'utf8')).not.toMatch(/node_modules\/(?:prom-client|@grpc|@opentelemetry)/)
-})
+])(
+  'esbuild bundles a service with undici and without the optional packages, as %s',
+  async (format, extension, flags) => {
+    const folder = await emptyFolder()
+    await writeFiles(project, { 'service.mjs': `${IMPORTS}\n${SERVICE}\nservice().then(console.log)` })
+    const file = join(folder, `service.${extension}`)
+    await shell(
+      project,
+      `npx esbuild service.mjs --bundle --platform=node --format=${format} --outfile=${file} ${flags}`,
+    )
+    expect(await shell(folder, `node ${file}`)).toBe('200')
+    expect(await readFile(file, 'utf8')).not.toMatch(/node_modules\/(?:prom-client|@grpc|@opentelemetry)/)
+  },
+)
 
 test.each(['dist', 'dist/cjs'])('%s has the licence of what it inlines', async (folder) => {
   const text = await readFile(

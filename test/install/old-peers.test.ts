@@ -78,9 +78,7 @@ const needs = (version: string): unknown =>
   expect.stringMatching(new RegExp(`^ROLLCALL_PACKAGE_MISMATCH .*${version}`))
 
 test('each part works with the oldest version that the manual names', async () => {
-  expect(
-    await resultsWith('undici@8.0.0 prom-client@13.0.0 @opentelemetry/api@1.3.0 @grpc/grpc-js@1.14.0'),
-  ).toEqual({
+  expect(await resultsWith('prom-client@13.0.0 @opentelemetry/api@1.3.0 @grpc/grpc-js@1.14.0')).toEqual({
     service: 'paid',
     host: 'paid',
     'new handler': 'paid',
@@ -93,11 +91,12 @@ test('each part works with the oldest version that the manual names', async () =
 })
 
 test('older versions do not stop the install, and a part that cannot work says what it needs', async () => {
+  // The program has its own undici, and rollcall does not use that one.
   expect(await resultsWith('undici@7 prom-client@12 @opentelemetry/api@1.2 @grpc/grpc-js@1.13')).toEqual({
-    service: needs('8 or later'),
-    host: needs('8 or later'),
-    'new handler': needs('8 or later'),
-    proxy: needs('8 or later'),
+    service: 'paid',
+    host: 'paid',
+    'new handler': 'paid',
+    proxy: 'paid',
     metrics: needs('13 or later'),
     agent: expect.stringContaining('ROLLCALL_METRICS_ABSENT') as unknown,
     opentelemetry: needs('1.3 or later'),

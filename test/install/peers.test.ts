@@ -14,7 +14,6 @@ const failureOf = (load: string, flags = ''): Promise<string> =>
   })
 
 test.each([
-  ['fetch', 'undici@8'],
   ['metrics', 'prom-client@15'],
   ['grpc', '@grpc/grpc-js@1'],
   ['opentelemetry', '@opentelemetry/api@1'],
@@ -24,34 +23,19 @@ test.each([
   expect(await failureOf(`require('rollcall/${path}')`, '--no-experimental-require-module')).toMatch(message)
 })
 
-test('rollcall/service serves without undici, and createClient says at once that it needs it', async () => {
-  const program = (load: string) => `{
+test.each([
+  ['import', ''],
+  ['require', '--no-experimental-require-module'],
+])('with %s, only a client loads undici', async (load, flags) => {
+  const script = `(async () => {
+    const isLoaded = () => Object.keys(require.cache).some((file) => file.includes('node_modules/undici/'))
     const { createClient, serve, startRegistry } = await ${load}('rollcall/service')
     const [registry, billing] = [await startRegistry(), { name: 'Billing', version: '1.0.0' }]
-    console.log((await serve(registry, billing, () => {})).ready)
-    try { createClient(registry, billing) } finally { await registry.close() }
-  }`
-  const message = /^true\nROLLCALL_PACKAGE_ABSENT .*npm install undici@8$/
-  expect(await failureOf(program('import'))).toMatch(message)
-  expect(await failureOf(program('require'), '--no-experimental-require-module')).toMatch(message)
-})
-
-test('serveProxy says at once that it needs undici', async () => {
-  const program = (load: string) => `{
-    const registry = await (await ${load}('rollcall')).createRegistry()
-    const { serveProxy } = await ${load}('rollcall/proxy')
-    await serveProxy(registry, { port: 0, routes: [{ service: 'Web' }] }).finally(() => registry.close())
-  }`
-  const message = /^ROLLCALL_PACKAGE_ABSENT .*with -g if it is global.*npm install undici@8$/
-  expect(await failureOf(program('import'))).toMatch(message)
-  expect(await failureOf(program('require'), '--no-experimental-require-module')).toMatch(message)
-})
-
-test('the command says what the proxy needs', async () => {
-  await writeFiles(project, { 'routes.json': '[{ "service": "Web" }]' })
-  await expect(shell(project, 'npx rollcall proxy --routes routes.json')).rejects.toThrow(
-    /npm install undici@8/,
-  )
+    await serve(registry, billing, (_, response) => response.end('paid'))
+    console.log(isLoaded(), await (await createClient(registry, billing)('/')).text(), isLoaded())
+    await registry.close()
+  })()`
+  expect(await shell(project, `node ${flags} -e "$script"`, { script })).toBe('false paid true')
 })
 
 test.each([

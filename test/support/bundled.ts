@@ -67,10 +67,10 @@ async function bundle(input: Readonly<Record<string, string>>, outDir: string): 
     logLevel: 'error',
     root: ROOT,
     plugins: [pagePlugin],
-    // Scripts must share the optional packages with the package. The others load files from their own folders.
+    // Scripts must share undici and the optional packages with the package. The others load files from their own folders.
     ssr: {
       noExternal: true,
-      external: [...Object.keys(peerDependencies), 'moleculer', 'etcd3'],
+      external: [...Object.keys(peerDependencies), 'undici', 'moleculer', 'etcd3'],
     },
     build: {
       ssr: true,

@@ -329,7 +329,7 @@ export class Connections {
       const unused = connections.filter(
         ({ timeline, streams }) =>
           Date.now() - timeline.open > MIN_DUPLICATE_AGE_MS &&
-          streams.every(({ protocol }) => LIBP2P_PROTOCOLS.test(protocol ?? '')),
+          streams.every(({ protocol }) => LIBP2P_PROTOCOLS.test(protocol)),
       )
       // One connection must remain.
       const closing = unused.length === connections.length ? unused.slice(1) : unused

@@ -249,7 +249,7 @@ describe.each([
   }
 
   const syncStreams = (connection: ConnectionLike): number =>
-    connection.streams.filter(({ protocol }) => protocol?.startsWith('/rollcall/') === true).length
+    connection.streams.filter(({ protocol }) => protocol.startsWith('/rollcall/')).length
 
   test('300 channels in a row leave no open stream', async () => {
     const { a, b, atA, connection } = await pair()

@@ -268,7 +268,7 @@ test.each([
   const { streamsOutbound, streamsInbound } = pubsubOf(a.node)
   const stream = (direction === 'outbound' ? streamsOutbound : streamsInbound)?.get(b.transport.id)
   const disconnected = vi.spyOn(a.events, 'disconnected')
-  stream!.rawStream.abort(new Error('reset'))
+  ;(stream!.rawStream as { abort(reason: Error): void }).abort(new Error('reset'))
   await until('the nodes reconnect', () => a.events.links.length >= 3)
   // Its own hang-up is no sign of a death.
   expect(disconnected).toHaveBeenCalledWith(b.transport.id, true)

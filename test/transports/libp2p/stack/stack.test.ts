@@ -111,7 +111,7 @@ describe('a libp2p node of the caller', () => {
     )
     await ownNode.start()
     await other.start()
-    await ownNode.dial(other.getMultiaddrs() as never)
+    await ownNode.dial(other.getMultiaddrs())
     const [a, b] = [await fromLibp2p(ownNode), await fromLibp2p(other)]
     const [aEvents, bEvents] = [new Recorder(), new Recorder()]
     await a.start(aEvents)
@@ -150,7 +150,7 @@ describe('a libp2p node of the caller', () => {
     await expect(second.start(new Recorder())).rejects.toMatchObject({ code: 'ROLLCALL_START_FAILED' })
     await second.stop()
     await other.start(new Recorder())
-    await otherNode.dial(ownNode.getMultiaddrs() as never)
+    await otherNode.dial(ownNode.getMultiaddrs())
     await until('the first transport receives a message', async () => {
       await other.publish(bytes('hello'))
       return events.messages.length > 0
@@ -168,7 +168,7 @@ describe('a libp2p node of the caller', () => {
     const events = new Recorder()
     cleanups.push(() => transport.stop())
     await transport.start(events)
-    await ownNode.dial(other.getMultiaddrs() as never)
+    await ownNode.dial(other.getMultiaddrs())
     const from = performance.now()
     await until('the grace period is over', () => performance.now() - from > 300)
     expect(ownNode.getConnections()).toHaveLength(1)
