@@ -1,3 +1,4 @@
+import { areTimersMocked } from '../timers.ts'
 import type { Clock, Timer } from './clock.ts'
 import { NORMAL_DELAY_MS } from './ticker.ts'
 
@@ -24,7 +25,7 @@ export function withStalls(clock: Clock): Clock {
  * late timers before it reads the sockets, so a plain timer would blame those whose answers have long arrived.
  */
 export function setDeadline(clock: Clock, onExpiry: () => void, ms: number): Timer {
-  if (!stallingClocks.has(clock)) return clock.setTimer(onExpiry, ms)
+  if (!stallingClocks.has(clock) || areTimersMocked()) return clock.setTimer(onExpiry, ms)
   let leftMs = ms
   let catchUps = 0
   const step = (): Timer => {
