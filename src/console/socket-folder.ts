@@ -56,7 +56,8 @@ async function closeToGroup(folder: string): Promise<void> {
  * Rejects with `ROLLCALL_CONSOLE_PATH` or `ROLLCALL_CONSOLE_UNTRUSTED`.
  */
 export async function inPrivateFolder<T>(folder: string, use: (safePath: string) => Promise<T>): Promise<T> {
-  const canHold = process.platform === 'linux' && isDefaultFolder(folder)
+  // Under `node --permission`, the right to write a folder does not cover its path below /proc.
+  const canHold = process.platform === 'linux' && !('permission' in process) && isDefaultFolder(folder)
   const handle = canHold ? await openFolder(folder).catch(() => undefined) : undefined
   try {
     const held = `/proc/self/fd/${handle?.fd}`

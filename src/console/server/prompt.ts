@@ -1,8 +1,8 @@
 import { clearLine, cursorTo } from 'node:readline'
 import type { REPLEval, REPLServer } from 'node:repl'
 import { PassThrough } from 'node:stream'
-import { currentContext, type Context } from '../../base/context.ts'
-import { guarded, setOwner, type CallbackOwner } from '../../base/owned-callbacks.ts'
+import type { Context } from '../../base/context.ts'
+import { setOwner, type CallbackOwner } from '../../base/owned-callbacks.ts'
 import { LOGGERS, writeLine } from '../../tracker/log/logger.ts'
 import type { TerminalInfo } from '../message.ts'
 import { printable } from '../output/table.ts'
@@ -11,19 +11,13 @@ import { Evaluator, type Outcome } from './code/evaluate.ts'
 import { functionsToHoist, splitPaste } from './code/statements.ts'
 import { readInput, type Reading } from './code/syntax.ts'
 import { setStoppableInterval } from './code/time-limit.ts'
+import { catching, scopeOf, type Schedule } from './late-errors.ts'
 import { completeNames } from './name-completion.ts'
-import { nodeRepl } from './node-repl.ts'
+import { nodeRepl, startRepl } from './node-repl.ts'
 import { PipedScript } from './piped-script.ts'
 import { RemoteTerminal } from './remote-terminal.ts'
 import { ReplCommands } from './repl-commands.ts'
-import {
-  acceptSealedErrors,
-  openCommandError,
-  printThrown,
-  unsealed,
-  withoutPrefix,
-  writerFor,
-} from './repl-errors.ts'
+import { openCommandError, printThrown } from './repl-errors.ts'
 import { SECOND_BRANCH, TypedKeys } from './typed-keys.ts'
 import { ValuePrinter } from './value-printer.ts'
 
@@ -52,7 +46,7 @@ export class Prompt implements CallbackOwner {
   readonly #commands: ReplCommands
   readonly #names: readonly string[]
   readonly #repl: REPLServer
-  /** In it, the `repl` catches the errors of timers and promises, and gives them to its writer. */
+  /** In it, the errors of timers and promises go to `report`. */
   #scope: Context | undefined
   /** The first lines of a paste, while the `repl` collects the others. */
   #pasted: string | undefined
@@ -68,7 +62,7 @@ export class Prompt implements CallbackOwner {
     const terminal = (this.terminal = new RemoteTerminal(client, (text) => {
       // A pasted `.filter(…)` was refused. The lines after it would act on the unfiltered list.
       if (text === 'Invalid REPL keyword\n') this.input.stop()
-      client.send(this.#evaluator.withTypedPlaces(withoutPrefix(text)))
+      client.send(this.#evaluator.withTypedPlaces(text))
     }))
     this.#commands = new ReplCommands(
       subject,
@@ -82,17 +76,15 @@ export class Prompt implements CallbackOwner {
       Object.keys(context),
     )
     this.#names = Object.keys(this.#commands.globals)
-    const write = writerFor(this.#names, (value) => this.#printer.print(value))
     const keys = new PassThrough()
-    const repl = (this.#repl = this.#startRepl(keys, write))
-    acceptSealedErrors(repl)
+    const repl = (this.#repl = this.#startRepl(keys))
     const displayPrompt = repl.displayPrompt.bind(repl)
     repl.displayPrompt = (keepsCursor?: boolean): void => {
       if (this.#hasPrompt) displayPrompt(keepsCursor)
     }
     const print = (value: unknown): void => {
       Object.assign(repl, { last: value })
-      this.#print(write(value))
+      this.#print(this.#format(value))
     }
     this.input = this.#isScript
       ? new PipedScript(repl, {
@@ -149,9 +141,9 @@ export class Prompt implements CallbackOwner {
     return this.#client.terminal || this.#client.prompts === true
   }
 
-  #startRepl(input: PassThrough, write: (value: unknown) => string): REPLServer {
+  #startRepl(input: PassThrough): REPLServer {
     const { terminal, colours } = this.#client
-    return nodeRepl().start({
+    return startRepl({
       prompt: this.#wantsPrompts ? `${printable(this.#subject.nodes()[0]?.name ?? '') || 'rollcall'}> ` : '',
       input,
       output: this.terminal,
@@ -159,15 +151,18 @@ export class Prompt implements CallbackOwner {
       useColors: colours,
       // Newer versions of Node join the lines of an input with a carriage return.
       eval: (code, _context, _file, done) => this.#evaluateLine(code.replaceAll(/\r\n?/g, '\n'), done),
-      writer: (given: unknown) => {
-        const value = unsealed(given)
-        // Only a person who is still there has results here. All else is an error of a timer or a promise.
+      writer: (value: unknown) => {
+        // Deno ignores `handleError`. Only a person who is still there has results here, so all else is an error.
         if (this.#isScript || this.hasLeft) this.report(value)
         try {
-          return write(value)
+          return this.#format(value)
         } catch (error) {
           return printThrown(error, this.#names)
         }
+      },
+      handleError: (error) => {
+        this.report(error)
+        return 'ignore'
       },
       useGlobal: false,
       ignoreUndefined: true,
@@ -176,8 +171,12 @@ export class Prompt implements CallbackOwner {
     })
   }
 
+  #format(value: unknown): string {
+    return Error.isError(value) ? printThrown(value, this.#names) : this.#printer.print(value)
+  }
+
   #evaluateLine(code: string, done: Parameters<REPLEval>[3]): void {
-    this.#scope ??= currentContext()
+    this.#scope ??= scopeOf(this)
     if (code === '' || !(this.input instanceof TypedKeys)) return
     // Tab evaluates the text before a dot, which is no whole line. Its errors are not the user's.
     if (!code.endsWith('\n')) {
@@ -194,9 +193,10 @@ export class Prompt implements CallbackOwner {
     if (SECOND_BRANCH.test(code)) this.input.stop()
     const isPaste = this.#pasted !== undefined && code.startsWith(this.#pasted)
     const inputs = isPaste ? splitPaste(code) : []
-    const [input = readInput(code)] = inputs
+    const error = openCommandError(code, this.#names)
+    const input: Reading = error === undefined ? (inputs[0] ?? readInput(code)) : { is: 'invalid', error }
     if (input.is === 'unfinished') {
-      done(openCommandError(code, this.#names) ?? new (nodeRepl().Recoverable)(input.error), undefined)
+      done(new (nodeRepl().Recoverable)(input.error), undefined)
       return
     }
     this.#pasted = undefined
@@ -204,7 +204,10 @@ export class Prompt implements CallbackOwner {
     this.#repl.clearBufferedCommand()
     this.#isLineRunning = true
     this.input.run(
-      (signal) => (inputs.length > 1 ? this.#evaluateAll(inputs, signal) : this.#evaluate(input, signal)),
+      (signal) =>
+        this.run(() =>
+          inputs.length > 1 ? this.#evaluateAll(inputs, signal) : this.#evaluate(input, signal),
+        ),
       (outcome) => {
         if (this.hasLeft) return
         if (outcome === undefined) this.terminal.write('Interrupted\n')
@@ -248,9 +251,10 @@ export class Prompt implements CallbackOwner {
     // The program may have a global variable that cannot be written.
     for (const [name, value] of Object.entries(globals)) Reflect.set(context, name, value)
     if (this.#isScript) context['console'] = this.#printer.consoleFor(this.terminal)
-    else context['setInterval'] = setStoppableInterval
-    // A `repl` does not catch the errors of microtasks.
-    context['queueMicrotask'] = (callback: () => void): void => globalThis.queueMicrotask(guarded(callback))
+    const { setTimeout, setImmediate, queueMicrotask } = globalThis
+    const setInterval = this.#isScript ? globalThis.setInterval : setStoppableInterval
+    for (const [name, schedule] of Object.entries({ setTimeout, setInterval, setImmediate, queueMicrotask }))
+      context[name] = catching(schedule as Schedule, this)
     for (const each of Object.values(globals)) if (typeof each === 'function') setOwner(each, this)
     for (const name of Object.keys(this.#ofProgram))
       defineVariable(context, name, () => this.#ofProgram[name])

@@ -8,6 +8,7 @@ import { Edits, HELPERS, withoutInsertions } from './edits.ts'
 import { addInterruption, Interruption, LINE } from './interruption.ts'
 import { awaits, childrenOf, nodesOfLine, readInput, type Reading } from './syntax.ts'
 import { addLoopTimers, LoopClock, LoopTimer } from './time-limit.ts'
+import { withoutAbort } from './without-abort.ts'
 
 export type Outcome = { readonly value: unknown } | { readonly error: unknown }
 
@@ -65,6 +66,10 @@ export class Evaluator {
    * @param signal - ends the input at its current `await`
    */
   evaluate(input: Reading, signal?: AbortSignal): Outcome | Promise<Outcome> {
+    return withoutAbort(() => this.#evaluate(input, signal))
+  }
+
+  #evaluate(input: Reading, signal?: AbortSignal): Outcome | Promise<Outcome> {
     if (input.is !== 'complete') return input
     let constants: readonly string[] = []
     try {

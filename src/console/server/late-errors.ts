@@ -1,0 +1,45 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { currentContext, type Context } from '../../base/context.ts'
+import type { CallbackOwner } from '../../base/owned-callbacks.ts'
+
+let owners: AsyncLocalStorage<CallbackOwner> | undefined
+
+/** Returns the context of this moment, in which unhandled rejections go to the owner and not to the program. */
+export function scopeOf(owner: CallbackOwner): Context {
+  owners ??= divertRejections()
+  return owners.run(owner, currentContext)
+}
+
+/**
+ * A `repl` gets a rejection only if the program has no listener of `unhandledRejection`, and such a listener often exits. One
+ * listener cannot keep an event from the others, so `emit` is wrapped. It stays, as the timers of a session do.
+ */
+function divertRejections(): AsyncLocalStorage<CallbackOwner> {
+  const storage = new AsyncLocalStorage<CallbackOwner>()
+  const emit = Reflect.get(process, 'emit') as (...args: unknown[]) => boolean
+  Reflect.set(process, 'emit', function (this: unknown, ...args: unknown[]): boolean {
+    const owner = args[0] === 'unhandledRejection' ? storage.getStore() : undefined
+    if (owner === undefined) return emit.apply(this, args)
+    owner.report(args[1])
+    return true
+  })
+  return storage
+}
+
+export type Schedule = (callback: unknown, ...args: unknown[]) => unknown
+
+/** Under `--abort-on-uncaught-exception`, an error that leaves a callback ends the process before a `repl` sees it. */
+export function catching(schedule: Schedule, owner: CallbackOwner): Schedule {
+  const scheduleSafely: Schedule = (callback, ...rest) => {
+    function call(this: unknown, ...args: unknown[]): void {
+      try {
+        Reflect.apply(callback as () => void, this, args)
+      } catch (error) {
+        owner.report(error)
+      }
+    }
+    return schedule(typeof callback === 'function' ? call : callback, ...rest)
+  }
+  // For `util.promisify`.
+  return Object.setPrototypeOf(scheduleSafely, schedule) as Schedule
+}
