@@ -37,13 +37,9 @@ export async function createDefaultFolder(): Promise<string> {
 
 /** With `fsGroup`, Kubernetes opens everything on a volume to the group, each time that it mounts the volume. */
 async function closeToGroup(folder: string): Promise<void> {
-  const handle = await openFolder(folder)
-  try {
-    const { uid, mode } = await handle.stat()
-    if (uid === OWN_UID && (mode & WRITABLE_BY_OTHERS) === WRITABLE_BY_GROUP) await handle.chmod(0o700)
-  } finally {
-    await handle.close()
-  }
+  await using handle = await openFolder(folder)
+  const { uid, mode } = await handle.stat()
+  if (uid === OWN_UID && (mode & WRITABLE_BY_OTHERS) === WRITABLE_BY_GROUP) await handle.chmod(0o700)
 }
 
 /**
@@ -58,17 +54,13 @@ async function closeToGroup(folder: string): Promise<void> {
 export async function inPrivateFolder<T>(folder: string, use: (safePath: string) => Promise<T>): Promise<T> {
   // Under `node --permission`, the right to write a folder does not cover its path below /proc.
   const canHold = process.platform === 'linux' && !('permission' in process) && isDefaultFolder(folder)
-  const handle = canHold ? await openFolder(folder).catch(() => undefined) : undefined
-  try {
-    const held = `/proc/self/fd/${handle?.fd}`
-    // Some sandboxes have no /proc.
-    const stats = handle && (await stat(held).catch(() => undefined))
-    if (stats === undefined) await checkFolder(folder)
-    else checkPrivate(folder, stats)
-    return await use(stats === undefined ? folder : held)
-  } finally {
-    await handle?.close()
-  }
+  await using handle = canHold ? await openFolder(folder).catch(() => undefined) : undefined
+  const held = `/proc/self/fd/${handle?.fd}`
+  // Some sandboxes have no /proc.
+  const stats = handle && (await stat(held).catch(() => undefined))
+  if (stats === undefined) await checkFolder(folder)
+  else checkPrivate(folder, stats)
+  return await use(stats === undefined ? folder : held)
 }
 
 const openFolder = (folder: string): Promise<FileHandle> =>

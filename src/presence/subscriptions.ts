@@ -83,11 +83,8 @@ export class Subscriptions {
       if (list !== undefined) feeds.push(list)
       if (feeds.length === 0) return
       const row = metas.rowOf(entry)
-      for (const feed of feeds) {
-        const change = changes.get(feed) ?? { joins: [], leaves: [] }
-        change[side].push(row)
-        changes.set(feed, change)
-      }
+      for (const feed of feeds)
+        changes.getOrInsertComputed(feed, () => ({ joins: [], leaves: [] }))[side].push(row)
     }
     for (const entry of diff.leaves) note('leaves', entry)
     for (const { previous, entry } of diff.updates) {

@@ -1,5 +1,13 @@
-import { afterEach, expect, test, vi } from 'vitest'
-import { clearTimeout, performance, setTimeout } from '../../src/base/timers.ts'
+import { mock } from 'node:test'
+import { afterEach, describe, expect, test, vi } from 'vitest'
+import {
+  clearInterval,
+  clearTimeout,
+  nextTurn,
+  performance,
+  setInterval,
+  setTimeout,
+} from '../../src/base/timers.ts'
 
 afterEach(() => void vi.useRealTimers())
 
@@ -39,4 +47,45 @@ test('the clock counts fake time, and never goes back', () => {
   expect(advanced).toBeGreaterThanOrEqual(before + 60_000)
   vi.useRealTimers()
   expect(performance.now()).toBeGreaterThan(advanced - 0.001)
+})
+
+describe('with the mocks of node:test', () => {
+  afterEach(() => mock.timers.reset())
+
+  test('the clock follows a mocked Date', () => {
+    mock.timers.enable()
+    const before = performance.now()
+    mock.timers.tick(60_000)
+    expect(performance.now() - before).toBeCloseTo(60_000)
+  })
+
+  test('the clock follows the timers if Date is real', () => {
+    mock.timers.enable({ apis: ['setTimeout', 'setInterval'] })
+    const before = performance.now()
+    const hours: number[] = []
+    const interval = setInterval(
+      () => hours.push(Math.round((performance.now() - before) / 3_600_000)),
+      3_600_000,
+    )
+    mock.timers.tick(7_200_000)
+    clearInterval(interval)
+    expect(hours).toEqual([1, 2])
+  })
+
+  test('the event loop still turns', async () => {
+    mock.timers.enable()
+    await expect(nextTurn()).resolves.toBeUndefined()
+  })
+
+  test('a timer of an earlier test does not remove one of the next', () => {
+    mock.timers.enable()
+    const earlier = setTimeout(vi.fn(), 60_000)
+    mock.timers.reset()
+    mock.timers.enable()
+    const next = vi.fn()
+    globalThis.setTimeout(next, 10)
+    clearTimeout(earlier)
+    mock.timers.tick(10)
+    expect(next).toHaveBeenCalledOnce()
+  })
 })

@@ -149,7 +149,7 @@ export class Prompt implements CallbackOwner {
       output: this.terminal,
       terminal,
       useColors: colours,
-      // Newer versions of Node join the lines of an input with a carriage return.
+      // Node joins the lines of an input with a carriage return.
       eval: (code, _context, _file, done) => this.#evaluateLine(code.replaceAll(/\r\n?/g, '\n'), done),
       writer: (value: unknown) => {
         // Deno ignores `handleError`. Only a person who is still there has results here, so all else is an error.

@@ -87,11 +87,8 @@ export abstract class Subscription implements Subscriber {
 /** One for each snapshot, so that HTTP encodes it once, although all its clients may return at the same time. */
 const resets = new WeakMap<Snapshot, Snapshot>()
 
-function asReset(snapshot: Snapshot): Snapshot {
-  const reset = resets.get(snapshot) ?? Object.freeze({ ...snapshot, reset: true })
-  resets.set(snapshot, reset)
-  return reset
-}
+const asReset = (snapshot: Snapshot): Snapshot =>
+  resets.getOrInsertComputed(snapshot, () => Object.freeze({ ...snapshot, reset: true }))
 
 /** Stale instances are different objects, so comparing the arrays also covers `stale`. */
 const isSameState = (a: Snapshot, b: Snapshot): boolean =>

@@ -57,13 +57,10 @@ export class Watches implements Observer {
       groups = new Map()
       this.#byName.set(query.name, groups)
     }
-    let subscribers = groups.get(key)
-    if (subscribers === undefined) {
+    return groups.getOrInsertComputed(key, () => {
       const emptied = (): void => this.#drop(query.name, key)
-      subscribers = new Subscribers(this.#makeView(query), this.sources.clock, this.counts, emptied)
-      groups.set(key, subscribers)
-    }
-    return subscribers
+      return new Subscribers(this.#makeView(query), this.sources.clock, this.counts, emptied)
+    })
   }
 
   /** The view shared by subscribers with this query, or a temporary one. */

@@ -1,75 +1,49 @@
 import { describe, expect, test } from 'vitest'
 import { resultOf } from './program.ts'
 
-const LOADERS = {
-  import: '(name) => import(name)',
-  require: "process.getBuiltinModule('module').createRequire(import.meta.url)",
-}
 const MOCKS = {
   all: 'undefined',
   'timers and Date': "{ apis: ['setTimeout', 'setInterval', 'Date'], now: Date.now() }",
   'only setTimeout': "{ apis: ['setTimeout'] }",
 }
 
-const LOAD = `const { createRegistry, Monitor } = await load('rollcall')
-  const { createClient } = await load('rollcall/service')
-  const { MemoryNetwork, memoryTransport } = await load('rollcall/testing')`
+const LOAD = `const { createRegistry, Monitor } = await import('rollcall')
+  const { createClient } = await import('rollcall/service')
+  const { MemoryNetwork, memoryTransport } = await import('rollcall/testing')`
 
 const START = `import { mock } from 'node:test'
   const turn = setImmediate
   const settle = () => new Promise((resolve) => turn(resolve))
   const start = () => createRegistry({ transport: memoryTransport(new MemoryNetwork()), logger: false })`
 
-describe.each(Object.entries(LOADERS))('with %s', (_, loader) => {
-  describe.each(['before', 'after'])('%s the timers of node:test are mocked', (order) => {
-    test.each(Object.entries(MOCKS))(
-      'a node follows the mocks of %s, and then real time',
-      async (_, mocks) => {
-        const enable = `mock.timers.enable(${mocks})`
-        const result = await resultOf(`${START}
-        const load = ${loader}
-        ${order === 'before' ? `${LOAD}; ${enable}` : `${enable}; ${LOAD}`}
-        const registry = await start()
-        const lease = Monitor.lease(60_000)
-        registry.register({ name: 'Printer', version: '1.0.0' }, { lease: 60_000 })
-        let call = 'waits'
-        createClient(registry, { name: 'Absent', version: '1.0.0' })('/').catch(({ code }) => (call = code))
-        const after = async (ms) => {
-          await settle()
-          mock.timers.tick(ms)
-          await settle()
-          return [lease.closed, registry.lookup('Printer').ok, call]
-        }
-        const seen = [await after(10), await after(3_600_000)]
-        mock.timers.reset()
-        await registry.close()
-        const later = await start()
-        seen.push(await later.waitFor('Absent', '1.0.0', { timeoutMs: 20 }).catch(({ code }) => code))
-        console.log(JSON.stringify(seen))`)
-        expect(result).toEqual([
-          [false, true, 'waits'],
-          [true, false, 'ROLLCALL_CALL_NOSERVICE'],
-          'ROLLCALL_WAIT_TIMEOUT',
-        ])
-      },
-    )
+describe.each(['before', 'after'])('loaded %s the timers of node:test are mocked', (order) => {
+  test.each(Object.entries(MOCKS))('a node follows the mocks of %s, and then real time', async (_, mocks) => {
+    const enable = `mock.timers.enable(${mocks})`
+    const result = await resultOf(`${START}
+      ${order === 'before' ? `${LOAD}; ${enable}` : `${enable}; ${LOAD}`}
+      const registry = await start()
+      const lease = Monitor.lease(60_000)
+      registry.register({ name: 'Printer', version: '1.0.0' }, { lease: 60_000 })
+      let call = 'waits'
+      createClient(registry, { name: 'Absent', version: '1.0.0' })('/').catch(({ code }) => (call = code))
+      const after = async (ms) => {
+        await settle()
+        mock.timers.tick(ms)
+        await settle()
+        return [lease.closed, registry.lookup('Printer').ok, call]
+      }
+      const seen = [await after(10), await after(3_600_000)]
+      mock.timers.reset()
+      await registry.close()
+      const later = await start()
+      seen.push(await later.waitFor('Absent', '1.0.0', { timeoutMs: 20 }).catch(({ code }) => code))
+      console.log(JSON.stringify(seen))`)
+    expect(result).toEqual([
+      [false, true, 'waits'],
+      [true, false, 'ROLLCALL_CALL_NOSERVICE'],
+      'ROLLCALL_WAIT_TIMEOUT',
+    ])
   })
-})
-
-test('a timer of an earlier test does not remove one of the next', async () => {
-  const result = await resultOf(`${START}
-    const load = ${LOADERS.import}
-    ${LOAD}
-    mock.timers.enable()
-    const lease = Monitor.lease(60_000)
-    mock.timers.reset()
-    mock.timers.enable()
-    const timer = mock.fn()
-    setTimeout(timer, 10)
-    lease.close()
-    mock.timers.tick(10)
-    console.log(timer.mock.callCount())`)
-  expect(result).toBe(1)
 })
 
 test('nodes on sockets go on after the mocks, under which the first one has started', async () => {
