@@ -60,7 +60,7 @@ module.exports = {
   forbidden: [
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
     only('base', [
-      '^(node:)?(async_hooks|events|http|http2|net|os|perf_hooks|timers|timers/promises|util|worker_threads)$',
+      '^(node:)?(async_hooks|events|https?|http2|net|os|perf_hooks|timers|timers/promises|util|worker_threads)$',
       '^node_modules/denque/',
     ]),
     only('core', []),

@@ -1,4 +1,4 @@
-import { createServer } from 'node:http'
+import { http } from '../base/node-http.ts'
 import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { RollcallError } from '../base/errors.ts'
@@ -56,7 +56,7 @@ export async function serveHttp(registry: Registry, options: HttpServerOptions =
   const api = createApi(registry, apiOptions)
   // More requests than connections wait only if a client sends several at once.
   const turns = httpTurns(listen.maxConnections)
-  const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS })
+  const server = http().createServer({ requestTimeout: REQUEST_TIMEOUT_MS })
   server.on('request', (request, response) =>
     turns.run(() => {
       if (!request.destroyed) api.handle(request, response, undefined)

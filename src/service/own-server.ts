@@ -1,6 +1,7 @@
 import { once } from 'node:events'
-import { createServer, type Server } from 'node:http'
+import type { Server } from 'node:http'
 import type { AddressInfo, Server as AnyServer } from 'node:net'
+import { http } from '../base/node-http.ts'
 import { RollcallError, toError } from '../base/errors.ts'
 import { describeLost, type Participant } from '../base/stop/participant.ts'
 import { KEEP_ALIVE_MS, ServerCloser } from '../base/stop/server-closer.ts'
@@ -39,7 +40,7 @@ export async function startServer(
   { host, port }: { readonly host: string | undefined; readonly port: number },
 ): Promise<OwnServer> {
   const { drain, handlers } = lifecycle
-  const server: Server = createServer((request, response) => {
+  const server: Server = http().createServer((request, response) => {
     const { url = '' } = request
     const path =
       probes && PROBE_PATHS.find((each) => url.startsWith(each) && (url[each.length] ?? '?') === '?')

@@ -1,4 +1,4 @@
-import { STATUS_CODES } from 'node:http'
+import { http } from '../../base/node-http.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { RollcallErrorCode } from '../../base/errors.ts'
 import type { HttpResponse } from './response.ts'
@@ -48,7 +48,7 @@ export function problem(
   extraFields: Readonly<Record<string, unknown>> = {},
   headers: Headers = {},
 ): HttpResponse {
-  const title = STATUS_CODES[status] ?? ''
+  const title = http().STATUS_CODES[status] ?? ''
   return {
     status,
     type: 'application/problem+json',

@@ -1,5 +1,6 @@
-import { request as httpRequest, type IncomingMessage } from 'node:http'
-import { request as httpsRequest, type RequestOptions } from 'node:https'
+import type { IncomingMessage } from 'node:http'
+import type { RequestOptions } from 'node:https'
+import { http, https } from '../../../base/node-http.ts'
 import { isIP } from 'node:net'
 import { isBytes } from '../../../base/realms.ts'
 import { clearTimeout, setTimeout } from '../../../base/timers.ts'
@@ -72,7 +73,7 @@ export function httpProbe(url: string | URL, options: HttpProbeOptions = {}): Ch
 /** Resolves at the end of the headers. `fetch` does not fit: like a browser, it drops some headers and refuses some ports. */
 function send(target: URL, options: RequestOptions, signal: AbortSignal): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
-    const request = (target.protocol === 'https:' ? httpsRequest : httpRequest)(target, {
+    const request = (target.protocol === 'https:' ? https() : http()).request(target, {
       ...options,
       signal,
       agent: false,
