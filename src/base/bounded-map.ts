@@ -24,4 +24,17 @@ export class BoundedMap<Key, Value> extends Map<Key, Value> {
     }
     return this
   }
+
+  // The inherited methods do not call `set`, so they would ignore the limit.
+
+  override getOrInsert(key: Key, value: Value): Value {
+    return this.getOrInsertComputed(key, () => value)
+  }
+
+  override getOrInsertComputed(key: Key, compute: (key: Key) => Value): Value {
+    if (this.has(key)) return this.get(key) as Value
+    const value = compute(key)
+    this.set(key, value)
+    return value
+  }
 }

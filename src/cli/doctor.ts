@@ -27,30 +27,26 @@ export async function runDoctor(examine: Examine, printer: Printer): Promise<Exi
 export async function watchDoctor(examine: Examine, count: number, printer: Printer): Promise<Exit> {
   const abort = new AbortController()
   const { signal } = abort
-  const interrupt = firstSignal(['SIGINT'])
+  using interrupt = firstSignal(['SIGINT'])
   void interrupt.received.then(() => abort.abort())
   let exit: Exit = EXIT.ok
   let last: string | undefined
   let left = count
-  try {
-    while (!signal.aborted) {
-      for await (const value of examine(signal)) {
-        const examination = value as Examination
-        const key = keyOf(examination)
-        if (key === last) continue
-        if (!printer.json)
-          await printer.write(`${last === undefined ? '' : '\n'}${printTime(examination.at)}\n`)
-        last = key
-        exit = await print(examination, printer)
-        left--
-      }
-      if (left <= 0) break
-      await pause(WATCH_PAUSE_MS, undefined, { signal }).catch(() => undefined)
+  while (!signal.aborted) {
+    for await (const value of examine(signal)) {
+      const examination = value as Examination
+      const key = keyOf(examination)
+      if (key === last) continue
+      if (!printer.json)
+        await printer.write(`${last === undefined ? '' : '\n'}${printTime(examination.at)}\n`)
+      last = key
+      exit = await print(examination, printer)
+      left--
     }
-    return exit
-  } finally {
-    interrupt.stop()
+    if (left <= 0) break
+    await pause(WATCH_PAUSE_MS, undefined, { signal }).catch(() => undefined)
   }
+  return exit
 }
 
 /** Leaves out the texts, because the times in them always change. */

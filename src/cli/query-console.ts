@@ -123,21 +123,17 @@ async function printUpdates(
   printer: Printer,
 ): Promise<Exit> {
   const abort = new AbortController()
-  const interrupt = firstSignal(['SIGINT'])
+  using interrupt = firstSignal(['SIGINT'])
   void interrupt.received.then(() => abort.abort())
-  try {
-    let left = count
-    for await (const value of call(command, args, abort.signal)) {
-      if (printer.json) await printer.writeJson(value)
-      else if (command === 'watch') await printer.write(`${printSnapshot(value as Snapshot)}\n`)
-      else await printer.write(`${printEvent(value as LiveEvent, printer.hasColours)}\n`)
-      left -= 1
-      if (left <= 0) break
-    }
-    return EXIT.ok
-  } finally {
-    interrupt.stop()
+  let left = count
+  for await (const value of call(command, args, abort.signal)) {
+    if (printer.json) await printer.writeJson(value)
+    else if (command === 'watch') await printer.write(`${printSnapshot(value as Snapshot)}\n`)
+    else await printer.write(`${printEvent(value as LiveEvent, printer.hasColours)}\n`)
+    left -= 1
+    if (left <= 0) break
   }
+  return EXIT.ok
 }
 
 async function printList<T>(

@@ -148,14 +148,12 @@ export class Engine {
 
   /** Undefined if the engine does not tell, for example because a filter forbids the path. */
   #askIngress(id: string, signal: AbortSignal): Promise<boolean | undefined> {
-    const answer =
-      this.#isIngress.get(id) ??
+    return this.#isIngress.getOrInsertComputed(id, () =>
       this.#read(`/networks/${encodeURIComponent(id)}`, signal).then(
         (network) => (isRecord(network) ? network['Ingress'] === true : undefined),
         () => undefined,
-      )
-    this.#isIngress.set(id, answer)
-    return answer
+      ),
+    )
   }
 
   /**

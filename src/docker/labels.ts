@@ -121,13 +121,11 @@ function groupsOf({ Config }: Container, report: (fault: string) => void): Label
       report(`The label ${label} is ignored: ${NO_SUCH_LABEL}, each after "${LABEL_PREFIX}"`)
       continue
     }
-    if (number !== '' && !numbered.has(number)) numbered.set(number, new LabelGroup(number))
-    const group = numbered.get(number) ?? plain
+    const group = number === '' ? plain : numbered.getOrInsertComputed(number, () => new LabelGroup(number))
     group.fields.set(field, given)
   }
   for (const { fields } of numbered.values()) {
-    for (const [field, given] of plain.fields)
-      if (field !== 'name' && !fields.has(field)) fields.set(field, given)
+    for (const [field, given] of plain.fields) if (field !== 'name') fields.getOrInsert(field, given)
   }
   return numbered.size === 0 || plain.get('name') !== undefined
     ? [plain, ...numbered.values()]

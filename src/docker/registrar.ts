@@ -133,16 +133,13 @@ export class Registrar extends Emitter<RegistrarEvents> implements Disposable {
 
   #update(container: Container, isStopping: boolean): void {
     const { Id: id } = container
-    const known: Known = this.#known.get(id) ?? { name: '', offers: new Map(), reported: new Set() }
-    this.#known.set(id, known)
+    const known = this.#known.getOrInsert(id, { name: '', offers: new Map(), reported: new Set() })
     known.name = containerName(container)
     const { services, faults } = readServices(container, isStopping, this.#options)
     const ended = new Map(known.offers)
     for (const service of services) {
-      const offer =
-        known.offers.get(service.number) ?? new Offer(this.#registry, service, this.#options.leaseMs)
-      offer.service = service
-      known.offers.set(service.number, offer)
+      const create = (): Offer => new Offer(this.#registry, service, this.#options.leaseMs)
+      known.offers.getOrInsertComputed(service.number, create).service = service
       ended.delete(service.number)
     }
     for (const [number, offer] of ended) {

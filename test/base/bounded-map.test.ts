@@ -6,6 +6,14 @@ test('forgets the entry that was set longest ago', () => {
   expect(Object.fromEntries(map)).toEqual({ a: 3, c: 4 })
 })
 
+test('keeps its limit also when it inserts a missing entry', () => {
+  const map = new BoundedMap<string, number>(2).set('a', 1)
+  const values = [map.getOrInsert('a', 9), map.getOrInsert('b', 2), map.getOrInsertComputed('c', () => 3)]
+  expect([values, Object.fromEntries(map)]).toEqual([[1, 2, 3], { b: 2, c: 3 }])
+  map.getOrInsert('d', 4)
+  expect([...map.keys()]).toEqual(['c', 'd'])
+})
+
 test('follows a limit that shrinks', () => {
   let limit = 3
   const map = new BoundedMap<string, number>(() => limit).set('a', 1).set('b', 2).set('c', 3)

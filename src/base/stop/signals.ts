@@ -75,16 +75,18 @@ export function onFirstSignal(
   return { stop, finish }
 }
 
-export interface FirstSignal extends Pick<SignalListener, 'stop'> {
+export interface FirstSignal extends Disposable {
   /** Resolves at the first signal. */
-  readonly received: Promise<void>
+  readonly received: Promise<undefined>
 }
 
-/** `onFirstSignal` as a promise. */
+/** `onFirstSignal` as a promise. It listens until it is disposed. */
 export function firstSignal(signals: readonly NodeJS.Signals[]): FirstSignal {
   let stop = (): void => undefined
-  const received = new Promise<void>((resolve) => ({ stop } = onFirstSignal(signals, () => resolve())))
-  return { received, stop }
+  const received = new Promise<undefined>(
+    (resolve) => ({ stop } = onFirstSignal(signals, () => resolve(undefined))),
+  )
+  return { received, [Symbol.dispose]: stop }
 }
 
 /** Whether the program listens for a signal. Then it decides when the process ends. */

@@ -13,9 +13,7 @@ export class WaitingPicks {
   #offered = new Map<Key, ServicePick[]>()
 
   hold(key: Key, pick: ServicePick): void {
-    const picks = this.#waiting.get(key) ?? []
-    picks.push(pick)
-    this.#waiting.set(key, picks)
+    this.#waiting.getOrInsert(key, []).push(pick)
   }
 
   /** Undefined outside of `offer`. */

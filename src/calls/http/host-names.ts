@@ -20,9 +20,7 @@ export class HostNames {
 
   /** One for each registry. The first call costs one pass over all instances. */
   static of(registry: Registry): HostNames {
-    let names = ofRegistry.get(registry)
-    if (names === undefined) ofRegistry.set(registry, (names = new HostNames(registry)))
-    return names
+    return ofRegistry.getOrInsertComputed(registry, () => new HostNames(registry))
   }
 
   private constructor(registry: Registry) {

@@ -59,9 +59,10 @@ export class Pools {
   /** Those of the shared pools with this server name. Undefined if their connections have no limit. */
   slotsOf(servername: string | undefined): Slots | undefined {
     if (!this.#options.connections) return undefined
-    if (!this.#slots.has(servername))
-      this.#slots.set(servername, new Slots((onChange) => this.#registry.lookups.follow(onChange)))
-    return this.#slots.get(servername)
+    return this.#slots.getOrInsertComputed(
+      servername,
+      () => new Slots((onChange) => this.#registry.lookups.follow(onChange)),
+    )
   }
 
   /** Returns an error if the instance has no address for HTTP. Throws as undici's `Pool` for invalid options. */

@@ -101,12 +101,11 @@ export class Slots {
       takers: selector.takers(),
       queues: new Map<string, Queue[]>(),
     }
-    const queues = group.queues.get(place) ?? []
+    const queues = group.queues.getOrInsert(place, [])
     const queue = queueIn(queues, avoided) ?? { avoided, waiters: new Denque<Waiter>() }
     const { waiters } = queue
     if (waiters.isEmpty()) queues.push(queue)
     insert(waiters, waiter)
-    group.queues.set(place, queues)
     this.#groups.set(selector, group)
     this.#unfollow ??= this.#follow(() => queueMicrotask(() => this.#offer([])))
     return () => {

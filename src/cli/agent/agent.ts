@@ -23,27 +23,19 @@ export async function runAgent(
   printer: Printer,
   errors: NodeJS.WritableStream,
 ): Promise<void> {
-  const signal = firstSignal(['SIGTERM', 'SIGINT'])
-  try {
-    const warnings: string[] = []
-    const config = await readAgentConfig(flags, process.env, (message) => warnings.push(message))
-    const log = new AgentLog(errors, printer.json, config.logLevel)
-    for (const message of warnings) log.warn(message)
-    // The API starts last. With a wrong option, the node would join the cluster only to leave it again.
-    if (config.http !== undefined) resolveServerOptions(config.http)
-    const created = createRegistry({ ...config.registry, logger: log.forRegistry })
-    const registry = await Promise.race([created, signal.received])
-    // With `joinTimeoutMs`, the node may wait for long. It has no services yet, so the process can end at once.
-    if (registry === undefined) process.exit()
-    try {
-      log.registry = registry
-      await serve(registry, config, printer, signal.received, log)
-    } finally {
-      await registry.close()
-    }
-  } finally {
-    signal.stop()
-  }
+  using signal = firstSignal(['SIGTERM', 'SIGINT'])
+  const warnings: string[] = []
+  const config = await readAgentConfig(flags, process.env, (message) => warnings.push(message))
+  const log = new AgentLog(errors, printer.json, config.logLevel)
+  for (const message of warnings) log.warn(message)
+  // The API starts last. With a wrong option, the node would join the cluster only to leave it again.
+  if (config.http !== undefined) resolveServerOptions(config.http)
+  const created = createRegistry({ ...config.registry, logger: log.forRegistry })
+  await using registry = await Promise.race([created, signal.received])
+  // With `joinTimeoutMs`, the node may wait for long. It has no services yet, so the process can end at once.
+  if (registry === undefined) process.exit()
+  log.registry = registry
+  await serve(registry, config, printer, signal.received, log)
 }
 
 /**

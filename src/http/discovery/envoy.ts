@@ -1,6 +1,6 @@
 import { isIP } from 'node:net'
 import type { Instance } from '../../registry/api/types.ts'
-import { groupBy, serversOf, type Server } from './servers.ts'
+import { serversOf, type Server } from './servers.ts'
 
 export const ENVOY_TYPE = 'type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment'
 
@@ -10,8 +10,8 @@ export const ENVOY_TYPE = 'type.googleapis.com/envoy.config.endpoint.v3.ClusterL
  */
 export function envoyAssignment(clusterName: string, instances: readonly Instance[]): unknown {
   const servers = serversOf(instances, ({ host }) => isIP(host) !== 0)
-  const byAddress = groupBy(servers, ({ endpoint }) => endpoint.authority)
-  const zones = groupBy([...byAddress.values()].map(merge), ({ instance }) => instance.zone ?? '')
+  const byAddress = Map.groupBy(servers, ({ endpoint }) => endpoint.authority)
+  const zones = Map.groupBy([...byAddress.values()].map(merge), ({ instance }) => instance.zone ?? '')
   return {
     '@type': ENVOY_TYPE,
     cluster_name: clusterName,
@@ -29,7 +29,7 @@ export function envoyAssignment(clusterName: string, instances: readonly Instanc
  * workers on a shared port, become one endpoint. It has the best health among them, and the weight of all with that health.
  */
 function merge(servers: readonly Server[]): Server {
-  const byHealth = groupBy(servers, ({ instance }) => healthOf(instance))
+  const byHealth = Map.groupBy(servers, ({ instance }) => healthOf(instance))
   const best = byHealth.get('HEALTHY') ?? byHealth.get('DRAINING') ?? servers
   return best.reduce((merged, { weight }) => ({ ...merged, weight: merged.weight + weight }))
 }

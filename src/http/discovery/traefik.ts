@@ -1,7 +1,7 @@
 import { endpointOf, httpOriginOf, type Endpoint } from '../../registry/definition/address.ts'
 import type { Instance } from '../../registry/api/types.ts'
 import { argumentError, printValue } from '../../base/validation.ts'
-import { groupBy, serversOf } from './servers.ts'
+import { serversOf } from './servers.ts'
 
 const HOST_NAME = /^[a-z\d-]+(?:\.[a-z\d-]+)*$/i
 const MAX_WARNINGS = 100
@@ -41,7 +41,7 @@ export function traefikConfiguration(
 ): unknown {
   if (domain !== undefined && !HOST_NAME.test(domain))
     throw argumentError('The parameter domain', domain, 'must be a host name')
-  const byName = groupBy(instances, ({ name }) => name)
+  const byName = Map.groupBy(instances, ({ name }) => name)
   const servedHosts = new Set([...httpServicesOf(instances)].map((name) => name.toLowerCase()))
   const services = new Map<string, unknown>()
   const routers = new Map<string, unknown>()

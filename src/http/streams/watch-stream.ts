@@ -15,15 +15,9 @@ export function sendSnapshots(
   const next = (): void => void snapshots.next().then(send)
   const send = ({ value }: IteratorResult<Snapshot, undefined>): void => {
     if (value === undefined) stream.end()
-    else stream.send(encodeOnce(value), next, turns)
+    else stream.send(encodedSnapshots.getOrInsertComputed(value, encode), next, turns)
   }
   next()
-}
-
-function encodeOnce(snapshot: Snapshot): Buffer {
-  let encoded = encodedSnapshots.get(snapshot)
-  if (encoded === undefined) encodedSnapshots.set(snapshot, (encoded = encode(snapshot)))
-  return encoded
 }
 
 const encode = (snapshot: Snapshot): Buffer =>

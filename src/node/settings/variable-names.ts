@@ -46,8 +46,7 @@ const reported = new WeakMap<Env, Set<string>>()
 
 /** Warns once of each `ROLLCALL_` variable that nothing reads. `ROLLCALL_TEST_` is free for tests. */
 export function warnOfUnknownVariables(env: Env, warn: Warn): void {
-  const names = reported.get(env) ?? new Set()
-  reported.set(env, names)
+  const names = reported.getOrInsert(env, new Set())
   for (const [name, value] of Object.entries(env)) {
     const upper = name.toUpperCase()
     if (value === undefined || !/^ROLLCALL_(?!TEST_)/.test(upper) || names.has(name)) continue

@@ -42,9 +42,7 @@ export class Rejections {
     const isKnown = this.#rows.has(idOf(row))
     this.#rows.set(idOf(row), row)
     if (isKnown) return
-    const group = this.#unreported.get(codeOf(error.cause)) ?? { error, rows: [] }
-    this.#unreported.set(codeOf(error.cause), group)
-    group.rows.push(row)
+    this.#unreported.getOrInsert(codeOf(error.cause), { error, rows: [] }).rows.push(row)
   }
 
   accept(rows: readonly Row[]): void {
@@ -120,10 +118,7 @@ export class Rejections {
   /** Reads each topic once. */
   #onlineTest(): (row: Row) => boolean {
     const keys = new Map<string, Set<string>>()
-    return ({ topic, key }) => {
-      const online = keys.get(topic) ?? new Set(this.#presence.online(topic))
-      keys.set(topic, online)
-      return online.has(key)
-    }
+    return ({ topic, key }) =>
+      keys.getOrInsertComputed(topic, () => new Set(this.#presence.online(topic))).has(key)
   }
 }

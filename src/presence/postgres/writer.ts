@@ -139,7 +139,7 @@ export class Writer {
       )
       this.#rejections.endVisits(batch.filter((row) => !row.online))
     } catch (error) {
-      for (const row of batch) if (!this.#unsaved.has(idOf(row))) this.#unsaved.set(idOf(row), row)
+      for (const row of batch) this.#unsaved.getOrInsert(idOf(row), row)
       throw error
     }
   }
@@ -262,9 +262,7 @@ function correctionsOf(
   const corrections: Row[] = []
   for (const { topic, key, at: savedAt } of onlineRows) {
     if (!unmatched.has(topic) && !isWanted(topic)) continue
-    const keys = unmatched.get(topic) ?? keysOf(topic)
-    unmatched.set(topic, keys)
-    if (!keys.delete(key))
+    if (!unmatched.getOrInsertComputed(topic, keysOf).delete(key))
       corrections.push({ topic, key, online: false, at, since: Math.max(savedAt, comparedAt) })
   }
   for (const [topic, keys] of unmatched)

@@ -46,8 +46,7 @@ function divideBy<Item>(
   for (const item of whole.items) {
     const mark = instanceOf(item).levers?.find(({ shift }) => shift?.of === of)
     if (mark?.shift === undefined) others.push(item)
-    else if (shifted.has(mark.id)) shifted.get(mark.id)?.items.push(item)
-    else shifted.set(mark.id, { items: [item], percent: mark.shift.percent })
+    else shifted.getOrInsert(mark.id, { items: [], percent: mark.shift.percent }).items.push(item)
   }
   const named = [...shifted].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, group]) => group)
   const groups = [...named, { items: others, percent: 100 - sumOf(named) }].filter(

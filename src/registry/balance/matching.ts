@@ -23,13 +23,10 @@ export interface Matches {
 /** A lookup returns the same list until its service changes. */
 const cache = new WeakMap<readonly Instance[], Matches>()
 
-export function matchesOf(matching: Matching): Matches {
-  const instances = matching.all()
-  const known = cache.get(instances)
-  if (known !== undefined) return known
-  const byVersion = new Map(instances.map(({ version }): [string, Instance[]] => [version, []]))
-  for (const instance of instances) byVersion.get(instance.version)?.push(instance)
-  const matches = { ids: new Set(instances.map(({ id }) => id)), byVersion, versions: [...byVersion.keys()] }
-  cache.set(instances, matches)
-  return matches
+export const matchesOf = (matching: Matching): Matches =>
+  cache.getOrInsertComputed(matching.all(), matchesAmong)
+
+function matchesAmong(instances: readonly Instance[]): Matches {
+  const byVersion = Map.groupBy(instances, ({ version }) => version)
+  return { ids: new Set(instances.map(({ id }) => id)), byVersion, versions: [...byVersion.keys()] }
 }

@@ -15,17 +15,14 @@ export class RecentCalls {
   )
 
   versionsOf(service: string): Map<string, VersionCalls> {
-    let versions = this.#services.get(service)
-    if (versions === undefined)
-      this.#services.set(service, (versions = new BoundedMap(MAX_VERSIONS, (_, calls) => drop(calls))))
-    return versions
+    return this.#services.getOrInsertComputed(
+      service,
+      () => new BoundedMap(MAX_VERSIONS, (_, calls) => drop(calls)),
+    )
   }
 
   of(service: string, version: string): VersionCalls {
-    const versions = this.versionsOf(service)
-    let calls = versions.get(version)
-    if (calls === undefined) versions.set(version, (calls = new VersionCalls(service, version)))
-    return calls
+    return this.versionsOf(service).getOrInsertComputed(version, () => new VersionCalls(service, version))
   }
 
   all(): VersionCalls[] {

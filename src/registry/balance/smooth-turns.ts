@@ -48,8 +48,7 @@ export class SmoothTurns {
   constructor(weights: readonly number[], gains: readonly number[]) {
     const classes = new Map<number, WeightClass>()
     for (const [at, weight] of weights.entries()) {
-      const ofWeight = classes.get(weight) ?? new WeightClass(weight)
-      classes.set(weight, ofWeight)
+      const ofWeight = classes.getOrInsertComputed(weight, () => new WeightClass(weight))
       this.#seats.push(ofWeight.add(gains[at] ?? 0, at * RANK_GAP))
     }
     this.#classes = [...classes.values()]

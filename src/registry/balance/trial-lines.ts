@@ -20,8 +20,7 @@ export class TrialLines<Member extends { readonly name: string }> {
   readonly #lines = new Map<string, Line<Member>>()
 
   join(member: Member): void {
-    const line = this.#lines.get(member.name) ?? { waiting: new Map<Member, boolean>(), calls: 0 }
-    this.#lines.set(member.name, line)
+    const line = this.#lines.getOrInsert(member.name, { waiting: new Map(), calls: 0 })
     line.waiting.set(member, false)
   }
 

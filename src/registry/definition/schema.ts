@@ -4,7 +4,7 @@ import type { MetadataSchema } from '../api/types.ts'
 import type { Fault } from './validation.ts'
 
 /** Results by schema and metadata. Instances of one service share their metadata, so each is checked once. */
-const results = new WeakMap<MetadataSchema, WeakMap<JsonObject, { readonly fault: Fault }>>()
+const results = new WeakMap<MetadataSchema, WeakMap<JsonObject, Fault>>()
 
 /** Why this is not a Standard Schema; undefined when it is. Schemas of arktype are functions. */
 export function schemaFault(value: unknown): Fault {
@@ -16,17 +16,8 @@ export function schemaFault(value: unknown): Fault {
 
 /** Why the metadata does not fit the schema; undefined when it does. Never throws. */
 export function metadataFault(schema: MetadataSchema, metadata: JsonObject): Fault {
-  let known = results.get(schema)
-  if (known === undefined) {
-    known = new WeakMap()
-    results.set(schema, known)
-  }
-  let result = known.get(metadata)
-  if (result === undefined) {
-    result = { fault: validate(schema, metadata) }
-    known.set(metadata, result)
-  }
-  return result.fault
+  const known = results.getOrInsertComputed(schema, () => new WeakMap())
+  return known.getOrInsertComputed(metadata, () => validate(schema, metadata))
 }
 
 function validate(schema: MetadataSchema, metadata: JsonObject): Fault {

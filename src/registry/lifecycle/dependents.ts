@@ -28,8 +28,6 @@ export class Dependents {
   }
 
   #close(dependent: Dependent): Promise<void> {
-    const closing = this.#closings.get(dependent) ?? Promise.resolve(guarded(dependent.close)())
-    this.#closings.set(dependent, closing)
-    return closing
+    return this.#closings.getOrInsertComputed(dependent, () => Promise.resolve(guarded(dependent.close)()))
   }
 }

@@ -88,9 +88,12 @@ export class Choice {
 
   #count(slot: Slot, by: 1 | -1): ListedGroup {
     const traits = this.#rules.traitsOf(slot)
-    let group = this.#groups.get(traits.key)
-    if (group === undefined)
-      this.#groups.set(traits.key, (group = { ...traits, size: 0, weight: 0n, list: undefined }))
+    const group = this.#groups.getOrInsertComputed(traits.key, () => ({
+      ...traits,
+      size: 0,
+      weight: 0n,
+      list: undefined,
+    }))
     group.size += by
     group.weight += by > 0 ? millionthsOf(slot.entry) : -millionthsOf(slot.entry)
     return group

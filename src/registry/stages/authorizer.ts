@@ -147,8 +147,7 @@ export class Authorizer {
 
   #remember(verdict: Verdict): void {
     const { node, ref } = verdict.entry
-    const verdicts = this.#present.get(node) ?? new Map<number, Verdict>()
-    this.#present.set(node, verdicts.set(ref, verdict))
+    this.#present.getOrInsertComputed(node, () => new Map()).set(ref, verdict)
   }
 
   #forget({ node, ref }: ServiceEntry): void {

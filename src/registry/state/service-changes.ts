@@ -24,13 +24,7 @@ export type ServiceChange =
 export function groupByNode<Change extends Pick<ServiceChange, 'entry'>>(
   changes: readonly Change[],
 ): ReadonlyMap<NodeId, readonly Change[]> {
-  const byNode = new Map<NodeId, Change[]>()
-  for (const change of changes) {
-    const ofNode = byNode.get(change.entry.node)
-    if (ofNode === undefined) byNode.set(change.entry.node, [change])
-    else ofNode.push(change)
-  }
-  return byNode
+  return Map.groupBy(changes, ({ entry }) => entry.node)
 }
 
 /** Collects the changes of one node, so that each service is edited once. */
@@ -38,12 +32,9 @@ export function groupByName(changes: readonly ServiceChange[]): ReadonlyMap<stri
   const edits = new Map<string, RecordEdit>()
   for (const { kind, entry } of changes) {
     if (kind === 'rejected') continue
-    let edit = edits.get(entry.key)
-    if (edit === undefined) {
-      edit = { replaced: undefined, added: kind === 'up' ? [entry] : [] }
-      edits.set(entry.key, edit)
-    } else if (kind === 'up') edit.added.push(entry)
-    if (kind !== 'up') (edit.replaced ??= new Map()).set(entry.ref, kind === 'down' ? undefined : entry)
+    const edit = edits.getOrInsertComputed(entry.key, () => ({ replaced: undefined, added: [] }))
+    if (kind === 'up') edit.added.push(entry)
+    else (edit.replaced ??= new Map()).set(entry.ref, kind === 'down' ? undefined : entry)
   }
   return edits
 }

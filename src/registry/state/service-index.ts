@@ -98,12 +98,7 @@ export class ServiceIndex {
 
   /** Returns the same object while the entry is hidden. */
   hiddenInstanceOf(entry: ServiceEntry): Instance {
-    let instance = this.#hidden.get(entry)
-    if (instance === undefined) {
-      instance = this.instanceOf(entry)
-      this.#hidden.set(entry, instance)
-    }
-    return instance
+    return this.#hidden.getOrInsertComputed(entry, () => this.instanceOf(entry))
   }
 
   /** The answer of a lookup that selects this slot. It is shared until `degraded` changes. */

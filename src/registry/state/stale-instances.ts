@@ -132,7 +132,7 @@ export class StaleInstances {
   /** The instances of a service on silent nodes, each with the time at which its node went down. */
   *hidden(name: string): Generator<readonly [ServiceEntry, at: number]> {
     for (const hidden of this.#hidden.values()) {
-      hidden.byName ??= indexByName(hidden.entries)
+      hidden.byName ??= Map.groupBy(hidden.entries, ({ key }) => key)
       for (const entry of hidden.byName.get(name) ?? []) yield [entry, hidden.at]
     }
   }
@@ -181,14 +181,14 @@ export class StaleInstances {
   }
 
   #setHidden(node: NodeId, hidden: Hidden | undefined): void {
-    if (!this.#openStep.hidden.has(node)) this.#openStep.hidden.set(node, this.#hidden.get(node))
+    this.#openStep.hidden.getOrInsert(node, this.#hidden.get(node))
     put(this.#hidden, node, hidden)
   }
 
   #setLoss(id: string, loss: LostAbility | undefined): void {
     const before = this.#lostAbilities.get(id)
     if (loss === before) return
-    if (!this.#openStep.lostAbilities.has(id)) this.#openStep.lostAbilities.set(id, before)
+    this.#openStep.lostAbilities.getOrInsert(id, before)
     put(this.#lostAbilities, id, loss)
   }
 
@@ -232,14 +232,4 @@ function lossOf(
   }
   const readyUntil = isUnready ? lastReady : undefined
   return readyUntil === undefined && capableUntil.size === 0 ? undefined : { readyUntil, capableUntil }
-}
-
-function indexByName(entries: readonly ServiceEntry[]): Map<string, ServiceEntry[]> {
-  const byName = new Map<string, ServiceEntry[]>()
-  for (const entry of entries) {
-    const named = byName.get(entry.key)
-    if (named === undefined) byName.set(entry.key, [entry])
-    else named.push(entry)
-  }
-  return byName
 }

@@ -200,13 +200,12 @@ export class Blame implements CallListener {
   }
 
   #findingOf(window: FailureWindow): Finding {
-    let finding = this.#findings.get(window)
-    if (finding === undefined)
-      this.#findings.set(
-        window,
-        (finding = { verdict: undefined, overtakers: 0, streakStart: undefined, last: undefined }),
-      )
-    return finding
+    return this.#findings.getOrInsert(window, {
+      verdict: undefined,
+      overtakers: 0,
+      streakStart: undefined,
+      last: undefined,
+    })
   }
 }
 
