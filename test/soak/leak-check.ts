@@ -12,7 +12,7 @@ const OBJECT_SHARE = 0.1
 const OBJECTS = 30
 
 /** Classes of this package. Their number must not grow at all. */
-const OWN: readonly string[] = ['OwnerState', 'MonitorState', 'RegistrationHandle']
+const OWN: readonly string[] = ['OwnerState', 'MonitorState', 'RegistrationHandle', 'Exchange']
 /** A reading that is too high is repeated, because it may have been taken at a bad moment. */
 const TRIES = 3
 

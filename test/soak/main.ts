@@ -2,7 +2,7 @@ import { SoakCluster, since } from './soak-cluster.ts'
 import { Soak } from './soak.ts'
 import { monotonicNow } from '../processes/child-protocol.ts'
 
-// Runs five processes with random faults. `ROLLCALL_SOAK_MINUTES` sets the duration, by default 10 minutes.
+// Runs five processes with random faults, and calls between them. `ROLLCALL_SOAK_MINUTES` sets the duration, by default 10 minutes.
 // `ROLLCALL_SOAK_SEED` repeats the operations of a run, but not their exact times.
 
 const minutes = numberOf('ROLLCALL_SOAK_MINUTES', 10)

@@ -2,6 +2,7 @@ import { setTimeout } from 'node:timers/promises'
 import { queryObjects } from 'node:v8'
 import type { Registry } from '../../src/index.ts'
 import { Ticker } from '../../src/base/time/ticker.ts'
+import { Exchange } from '../../src/calls/http/exchange.ts'
 import { OwnerState } from '../../src/core/owner-state.ts'
 import { RegistrationHandle } from '../../src/registry/registration/handle.ts'
 import { internalsOf } from '../../src/tracker/internals.ts'
@@ -17,7 +18,7 @@ import type { Sample } from './messages.ts'
  * Each count blocks the event loop. On a busy machine this takes so long that syncs overlap and connections break. So
  * channels are counted first.
  */
-const CLASSES = { FramedChannel, Map, OwnerState, MonitorState, RegistrationHandle } as const
+const CLASSES = { FramedChannel, Map, OwnerState, MonitorState, RegistrationHandle, Exchange } as const
 
 /** Timers and streams come and go, so they are counted several times. */
 const READINGS = 12

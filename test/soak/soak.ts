@@ -1,6 +1,7 @@
 import { SeededRandom } from '../../src/testing/index.ts'
 import { monotonicNow } from '../processes/child-protocol.ts'
 import { LeakCheck } from './leak-check.ts'
+import { callRound } from './calls.ts'
 import { Checks } from './checks.ts'
 import { since, type SoakCluster } from './soak-cluster.ts'
 import { load, loadLines, type LoadFigures } from './load.ts'
@@ -26,6 +27,7 @@ export class Soak {
   readonly #loads: LoadFigures[] = []
   #counts: readonly { readonly name: string; readonly counts: Counts }[] = []
   #rounds = 0
+  #calls = 0
 
   constructor(cluster: SoakCluster, seed: number) {
     this.#cluster = cluster
@@ -79,6 +81,11 @@ export class Soak {
         await load(this.#cluster, this.#checks, this.#operations, this.#random.fork(`load ${this.#rounds}`)),
       )
     }
+    this.#calls += await callRound(
+      this.#cluster,
+      this.#operations,
+      this.#random.fork(`calls ${this.#rounds}`),
+    )
     await this.#splits.round()
     if (this.#rounds % 2 === 1) await this.#splits.round()
     this.#rounds++
@@ -106,6 +113,7 @@ export class Soak {
       `quiet moments checked: ${moments}; longest convergence: ${longestMs.toFixed(0)} ms`,
       `suspicions: ${suspicions}, of them without a disturbance: ${falseSuspicions}`,
       `${rounds} rounds, of them ${disturbed} in which a process paused by itself`,
+      `calls: ${this.#calls}`,
       ...this.#loads.flatMap((figures) => loadLines(figures)),
       ...this.#counts.flatMap(({ name, counts }) => [
         `${name}: longest pause of the event loop, including SIGSTOP, ${counts.worstLagMs.toFixed(0)} ms; ` +

@@ -4,6 +4,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { Monitor, type RegistrationHandle, type Registry, type Transport } from '../../src/index.ts'
 import type { Setup } from '../processes/node.ts'
 import { serve, standAlone, reportEvent } from '../processes/child-protocol.ts'
+import { Feed, openCaller } from './caller.ts'
 import { openNode, type OpenNode } from './node.ts'
 import {
   lineOf,
@@ -35,6 +36,8 @@ const monitors = new Map<number, Monitor>()
 const traffic = { published: 0, received: 0, syncs: 0 }
 let broadcasts: Moment[] | undefined
 let worstLagMs = 0
+const feed = new Feed()
+let caller: ReturnType<typeof openCaller> | undefined
 
 interface Moment {
   readonly at: number
@@ -250,6 +253,16 @@ const commands = {
     }
     return done
   },
+
+  offer: (): Promise<void> => feed.offer(opened().registry),
+
+  openResponses: (): number => feed.open,
+
+  withdraw: (): void => feed.withdraw(),
+
+  call: async (times: number): Promise<number> => (await (caller ??= openCaller(opened().registry)))(times),
+
+  collect: (): void => globalThis.gc?.(),
 
   async sample(): Promise<Sample> {
     const { registry, transport, libp2p } = opened()
