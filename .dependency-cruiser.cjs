@@ -5,7 +5,7 @@ const REGISTRY_API =
   '^src/registry/(api/.*|registry|operations/(doctor|journal)/types|definition/(address|validation))\\.ts$'
 
 /** The parts that only a sub-path of the package, or the command, loads. */
-const FACES = 'metrics|console|http|page|cli|calls|docker|presence|service'
+const FACES = 'metrics|console|http|page|cli|calls|docker|presence|pubsub|service'
 
 /** It runs when the package is built, and only its result is in the package. */
 const BUILD_STEP = '^src/http/page/built-page\\.mjs$'
@@ -18,7 +18,7 @@ const INTERNALS = '^src/tracker/internals\\.ts$'
 /** The places that make a `LocalNode`. All other parts are given what they need of it. */
 const USERS_OF_INTERNALS = [
   '^src/tracker/(tracker|local-node|log/(tracker-log|alone-warning))\\.ts$',
-  '^src/(registry/create-registry|presence/presence)\\.ts$',
+  '^src/registry/create-registry\\.ts$',
 ]
 
 /** @param except - a folder inside it that has a rule of its own */
@@ -124,10 +124,20 @@ module.exports = {
     only('presence', [
       '^node_modules/(denque|partysocket|(@types/)?phoenix)/',
       '^src/core/(frame|json)\\.ts$',
-      '^src/tracker/(arguments|local-node|ports|tracker|types|trust/entry-kinds|monitors/(connections|follow|monitor))\\.ts$',
+      '^src/tracker/(arguments|local-node|ports|tracker|types|trust/entry-kinds|monitors/(follow|monitor|monitor-of))\\.ts$',
       '^(node:)?(crypto|events|util)$',
     ]),
-    only('optional-packages', ['^node_modules/(@grpc/grpc-js|@opentelemetry/api|prom-client|undici)/']),
+    only('pubsub', [
+      '^node_modules/(denque|socket\\.io-adapter)/',
+      '^src/core/(copy-json|frame|json|name|scale)\\.ts$',
+      '^src/wire/(check|limits|pubsub-message)\\.ts$',
+      '^src/tracker/(arguments|local-node|ports|pubsub-port|tracker|types|log/repeated-warnings|membership/node-entry|monitors/(follow|monitor|monitor-of))\\.ts$',
+      '^src/optional-packages/',
+      '^src/transports/shared/link-window\\.ts$',
+    ]),
+    only('optional-packages', [
+      '^node_modules/(@grpc/grpc-js|@opentelemetry/api|prom-client|socket\\.io-adapter|undici)/',
+    ]),
     only('cli', [
       '^src/node/settings/',
       REGISTRY_API,

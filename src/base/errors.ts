@@ -77,6 +77,8 @@ export const ERROR_CODES = {
     'The option fetch of a presence threw, did not answer in time, or returned an invalid result. Subscribers get the change without its data.',
   ROLLCALL_PRESENCE_SHOW:
     'The option show of a presence threw, or returned an invalid result. Subscribers get the meta without its fields.',
+  ROLLCALL_PUBSUB_UNREACHABLE:
+    'Two members of a pubsub are up, but cannot connect in either direction, so no message passes between them. Reported by an event, never thrown.',
   ROLLCALL_LAST_SEEN_SCHEMA:
     'The table of last seen does not exist, or lacks a column. The message has the SQL to run. The writer keeps trying. Also reported if the table changes a key.',
   ROLLCALL_LAST_SEEN_QUERY:

@@ -14,6 +14,8 @@ export interface JsonLimits {
   readonly omitsUndefined?: boolean
   /** Replaces a value that has `toJSON` by its result, as JSON does. Default: it is an error. */
   readonly callsToJson?: boolean
+  /** The value is the payload of a message, and no meta. Nobody signs or stores it, so it may have lone surrogates. */
+  readonly isPayload?: boolean
 }
 
 /** State of one copy. */
@@ -79,7 +81,7 @@ function copyValue(walk: Walk, value: unknown): Json {
   switch (typeof value) {
     case 'string':
       countBytes(walk, value.length + 2)
-      if (!isWellFormed(value)) throw notJson(walk, 'a string with a lone surrogate')
+      if (!isText(walk, value)) throw notJson(walk, 'a string with a lone surrogate')
       return value
     case 'number':
       if (!Number.isFinite(value)) throw notJson(walk, String(value))
@@ -147,7 +149,7 @@ function copyObject(walk: Walk, object: object): Json {
     const value = replaced(walk, (object as Record<string, unknown>)[key], key)
     if (value !== undefined || walk.limits.omitsUndefined !== true) {
       countBytes(walk, key.length + 4)
-      if (!isWellFormed(key)) throw notJson(walk, 'a key with a lone surrogate')
+      if (!isText(walk, key)) throw notJson(walk, 'a key with a lone surrogate')
       const copied = copyValue(walk, value)
       // An assignment to `__proto__` would set the prototype instead.
       if (key === '__proto__') Object.defineProperty(copy, key, { value: copied, enumerable: true })
@@ -157,6 +159,10 @@ function copyObject(walk: Walk, object: object): Json {
   }
   return Object.freeze(copy)
 }
+
+const isText = ({ limits }: Walk, text: string): boolean => limits.isPayload === true || isWellFormed(text)
+
+const subjectOf = ({ limits }: Walk): string => (limits.isPayload === true ? 'payload' : 'meta')
 
 /** True for a plain object of any realm: it has no prototype, or a prototype without a prototype. */
 function isPlain(object: object): boolean {
@@ -179,11 +185,14 @@ const exceeds = (walk: Walk, moreBytes: number): boolean => walk.bytes + moreByt
 const tooLong = (walk: Walk): RollcallError =>
   new RollcallError(
     'ROLLCALL_LIMIT_EXCEEDED',
-    `meta is longer than ${walk.limits.maxBytes} bytes of JSON (limit reached at ${pathText(walk)})`,
+    `${subjectOf(walk)} is longer than ${walk.limits.maxBytes} bytes of JSON (limit reached at ${pathText(walk)})`,
   )
 
 const notJson = (walk: Walk, what: string): RollcallError =>
-  new RollcallError('ROLLCALL_INVALID_META', `${pathText(walk)} is ${what}, which JSON cannot represent`)
+  new RollcallError(
+    walk.limits.isPayload === true ? 'ROLLCALL_INVALID_ARGUMENT' : 'ROLLCALL_INVALID_META',
+    `${pathText(walk)} is ${what}, which JSON cannot represent`,
+  )
 
 const tooDeep = (walk: Walk): RollcallError =>
   new RollcallError(
@@ -195,9 +204,9 @@ const IDENTIFIER = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u
 /** A key may itself be what is too long. */
 const MAX_SHOWN_KEY = 64
 
-function pathText({ path }: Walk): string {
-  let text = 'meta'
-  for (const step of path) {
+function pathText(walk: Walk): string {
+  let text = subjectOf(walk)
+  for (const step of walk.path) {
     if (typeof step === 'number') text += `[${step}]`
     else if (step.length > MAX_SHOWN_KEY) text += `[${JSON.stringify(step.slice(0, MAX_SHOWN_KEY))}...]`
     else text += IDENTIFIER.test(step) ? `.${step}` : `[${JSON.stringify(step)}]`

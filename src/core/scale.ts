@@ -34,3 +34,6 @@ export const areMany = (nodes: number): boolean => nodes > FEW_NODES
 /** More than a third of the cluster has just died, so some node has probably died with all its neighbours, of which it has more than three. */
 export const haveManyDied = (justDied: number, { up }: Pick<Counts, 'up'>): boolean =>
   justDied > Math.max(3, up / 2)
+
+/** The longest message of a pubsub stream. Longer payloads travel in pieces. */
+export const MAX_PUBSUB_BYTES = 128 * 1024

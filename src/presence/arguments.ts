@@ -1,25 +1,6 @@
-import { keyOfVersion, sharedByCopies } from '../base/copies.ts'
 import type { JsonObject } from '../core/json.ts'
 import { applyToJson, checkString } from '../tracker/arguments.ts'
-import { isConnected } from '../tracker/monitors/connections.ts'
-import { closeIfEnded } from '../tracker/monitors/follow.ts'
-import { Monitor, monitorState } from '../tracker/monitors/monitor.ts'
 import { argumentError, isRecord } from '../base/validation.ts'
-
-const monitors = sharedByCopies(keyOfVersion('connections'), () => new WeakMap<object, Monitor>())
-
-/** Returns the same monitor for each call with one connection, until it connects again. Throws as `Monitor.of`. */
-export function monitorOf(connection: object): Monitor {
-  if (connection instanceof Monitor) return connection
-  const known = monitors.get(connection)
-  if (known !== undefined) {
-    closeIfEnded(monitorState(known))
-    if (!known.closed || !isConnected(connection)) return known
-  }
-  const monitor = Monitor.of(connection)
-  monitors.set(connection, monitor)
-  return monitor
-}
 
 /** The other topics have the addresses of nodes, the services and the levers. No browser must get them. */
 export const isUserTopic = (topic: string): boolean =>

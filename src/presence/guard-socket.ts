@@ -3,7 +3,7 @@ import { setDeadline } from '../base/time/deadline.ts'
 import { backgroundClock } from '../base/time/system.ts'
 import { argumentError, checkOption, checkOptions, hasMethods } from '../base/validation.ts'
 import { follow } from '../tracker/monitors/follow.ts'
-import { monitorOf } from './arguments.ts'
+import { monitorOf } from '../tracker/monitors/monitor-of.ts'
 import { LoadTime, LONG_BYTES } from './load-time.ts'
 import { checkDuration } from './options.ts'
 

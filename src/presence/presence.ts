@@ -1,16 +1,16 @@
 import { isDeepStrictEqual } from 'node:util'
-import { OTHER_COPY } from '../base/copies.ts'
 import { subscription, type Subscription } from '../base/subscription.ts'
 import type { Entry } from '../core/frame.ts'
 import type { Json, JsonObject } from '../core/json.ts'
 import { RollcallError } from '../base/errors.ts'
 import { Emitter, EventQueue } from '../base/emitter.ts'
 import type { Clock } from '../base/time/clock.ts'
-import { internalsOf } from '../tracker/internals.ts'
-import { Tracker, type MetaUpdate } from '../tracker/tracker.ts'
+import { localNodeOf } from '../tracker/local-node.ts'
+import { monitorOf } from '../tracker/monitors/monitor-of.ts'
+import type { MetaUpdate, Tracker } from '../tracker/tracker.ts'
 import type { AnyTopics, MetaOf } from '../tracker/types.ts'
-import { argumentError, checkOption, checkOptions, hasMethods, isRecord } from '../base/validation.ts'
-import { checkedMeta, checkTopic, isUserTopic, keyOf, keysOf, monitorOf } from './arguments.ts'
+import { argumentError, checkOption, checkOptions } from '../base/validation.ts'
+import { checkedMeta, checkTopic, isUserTopic, keyOf, keysOf } from './arguments.ts'
 import type { Listener } from './feed.ts'
 import { group } from './messages.ts'
 import type { Row } from './metas.ts'
@@ -431,9 +431,5 @@ export function createPresence<Topics = AnyTopics>(
   node: Tracker<Topics> | { readonly tracker: Tracker<Topics> },
   options: PresenceOptions = {},
 ): Presence<Topics> {
-  const tracker = isRecord(node) && 'tracker' in node ? node['tracker'] : node
-  if (tracker instanceof Tracker) return new Presence<Topics>({ ...internalsOf(tracker), tracker }, options)
-  if (hasMethods(tracker, ['track', 'getByKey', 'nodes']))
-    throw argumentError('The node', node, `it ${OTHER_COPY}`)
-  throw argumentError('The node', node, 'must be a tracker or a registry. Did you forget an await?')
+  return new Presence<Topics>(localNodeOf(node), options)
 }

@@ -44,6 +44,7 @@ export interface Traffic {
   readonly sync: { readonly messages: number; readonly bytes: number }
   readonly probe: { readonly messages: number; readonly bytes: number }
   readonly view: { readonly messages: number; readonly bytes: number }
+  readonly pubsub: { readonly messages: number; readonly bytes: number }
   /** Dials, flow control, resets and keep-alives. */
   readonly control: { readonly messages: number; readonly bytes: number }
 }
@@ -81,6 +82,7 @@ export class SimulatedNetwork {
     sync: { messages: 0, bytes: 0 },
     probe: { messages: 0, bytes: 0 },
     view: { messages: 0, bytes: 0 },
+    pubsub: { messages: 0, bytes: 0 },
     control: { messages: 0, bytes: 0 },
   }
 

@@ -13,10 +13,12 @@ import { GossipReceiver } from './gossip/receiver.ts'
 import { RepairQueue } from './gossip/repair-queue.ts'
 import { KnownNodes } from './membership/known-nodes.ts'
 import type { Members } from './membership/members.ts'
+import type { PubSubEnd } from './membership/node-entry.ts'
 import { OwnNode } from './membership/own-node.ts'
 import { OwnerEntries } from './membership/owner-entries.ts'
 import type { ResolvedTrackerOptions } from './options.ts'
 import type { TransportEvents } from './ports.ts'
+import { PubSubPort } from './pubsub-port.ts'
 import { CatchingUp } from './sync/catching-up.ts'
 import { Excerpts } from './sync/excerpts.ts'
 import { Reconciler } from './sync/reconciler.ts'
@@ -61,6 +63,7 @@ export class Engine {
   readonly views: Views
   readonly catchingUp: CatchingUp
   readonly thaw: Thaw
+  readonly pubsub: PubSubPort
   readonly progress: Progress = {
     ownEntry: (ref) => this.known.replica.state(this.#options.transport.id)?.entries.get(ref),
     headOf: (node) => this.known.replica.head(node) ?? NO_HEAD,
@@ -110,6 +113,11 @@ export class Engine {
     const [load, queue] = [new MeasuredLoad(options), new RepairQueue(options)]
     this.#load = load
     this.#repairs = queue
+    const announce = (ends: readonly PubSubEnd[]): void => {
+      if (this.#state === 'running') this.#writeNodeEntry(ends)
+    }
+    this.pubsub = new PubSubPort(known, { transport, load, report, announce })
+    const described = (): void => this.pubsub.driver?.changed()
     this.#broadcaster = new Broadcaster(options, {
       writer: this.#self.writer,
       ownHead,
@@ -133,7 +141,7 @@ export class Engine {
       incarnation: () => this.#self.writer.incarnation,
     })
     this.#members = this.#detector.members
-    this.#entries = new OwnerEntries(options, known, this.#members, { report, behind })
+    this.#entries = new OwnerEntries(options, known, this.#members, { report, behind, described })
     this.#reconciler = new Reconciler(options, known, this.#members, this.#entries, {
       head: () => this.#broadcaster.head(),
       isBehind: () => this.thaw.isBehind,
@@ -218,6 +226,7 @@ export class Engine {
     this.#broadcaster.stop()
     this.#repairs.close()
     this.views.close()
+    this.pubsub.driver?.stop()
     this.catchingUp.close()
     this.thaw.close()
     if (goodbye) {
@@ -311,7 +320,9 @@ export class Engine {
         if (!running()) channel.abort(new RollcallError('ROLLCALL_CLOSED', 'the node is not running'))
         else if (purpose === 'probe') void this.#detector.prober.answer(peer, channel)
         else if (purpose === 'view') void this.views.accept(peer, channel)
-        else void this.#syncer.accept(peer, channel)
+        else if (purpose === 'sync') void this.#syncer.accept(peer, channel)
+        else if (this.pubsub.driver !== undefined) this.pubsub.driver.accept(peer, channel)
+        else channel.abort(new RollcallError('ROLLCALL_CLOSED', 'the node has no pubsub'))
       },
       connected: (peer) => {
         if (running()) this.#connected(peer)
@@ -342,6 +353,7 @@ export class Engine {
   #connected(peer: NodeId): void {
     this.#detector.connected(peer)
     this.#syncer.connected(peer)
+    this.pubsub.driver?.changed()
     if (this.#options.transport.neighbours().length === 1) this.#broadcaster.connected()
   }
 
@@ -367,11 +379,12 @@ export class Engine {
     // A listener may have closed the tracker, and nothing may follow the goodbye.
     if (this.#state === 'running') this.#excerpts.tick(now)
     this.limits.tick()
+    this.pubsub.driver?.tick()
   }
 
   /** Creates or updates the `$node` entry of this node, if necessary. */
-  #writeNodeEntry(): void {
-    const draft = this.#self.draftNodeEntry(this.#nodeEntryRef)
+  #writeNodeEntry(pubsubs?: readonly PubSubEnd[]): void {
+    const draft = this.#self.draftNodeEntry(this.#nodeEntryRef, pubsubs)
     if (draft !== undefined) [this.#nodeEntryRef] = this.write([draft])
   }
 
@@ -399,7 +412,8 @@ export class Engine {
 
   #report: Report = (event, ...payload) => {
     if (this.#state === 'stopped') return
-    if (event === 'rejected') {
+    if (event === 'node_up' || event === 'node_down' || event === 'node_purged') this.pubsub.driver?.changed()
+    else if (event === 'rejected') {
       const [{ code }] = payload as TrackerEvents['rejected']
       this.rejected.set(code, (this.rejected.get(code) ?? 0) + 1)
     } else if (event === 'problem') {

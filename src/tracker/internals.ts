@@ -6,6 +6,7 @@ import type { Progress } from './engine.ts'
 import type { MonitoredEntries } from './monitors/monitored-entries.ts'
 import type { ResolvedTrackerOptions } from './options.ts'
 import type { AccessControl, NetworkFacts } from './ports.ts'
+import type { PubSubPort } from './pubsub-port.ts'
 import type { CatchingUp } from './sync/catching-up.ts'
 import type { Readiness } from './readiness.ts'
 import type { StalledOwners } from './sync/stalled-owners.ts'
@@ -13,7 +14,7 @@ import type { Thaw } from './sync/thaw.ts'
 import type { CloseHook, NodeInfo } from './types.ts'
 import type { Views } from './views/views.ts'
 
-/** What the registry and presence may use of a tracker, beyond its public members. They get it as a `LocalNode`. */
+/** What the registry, presence and pubsub may use of a tracker, beyond its public members. They get it as a `LocalNode`. */
 export interface TrackerInternals {
   readonly clock: Clock
   readonly ticks: SharedTicks
@@ -25,6 +26,9 @@ export interface TrackerInternals {
   /** Waits for the first sync, and for other nodes to have the writes of this one. */
   readonly catchingUp: CatchingUp
   readonly readiness: Readiness
+  readonly pubsub: PubSubPort
+  /** Writes a warning to the log of the node. */
+  readonly warn: (line: string) => void
   /** Whether this node is behind after a pause of its process. */
   readonly thaw: Thaw
   /** Whether this node is behind because the writes of another one do not arrive. */

@@ -26,9 +26,10 @@ export interface Channel {
 
 /**
  * Purpose of a channel. `sync`: exchange of entries. `probe`: check that processes are alive. `view`: ask what a node
- * believes.
+ * believes. `pubsub`: carry published messages. A `probe` or `pubsub` channel may be idle for any time, and its messages have
+ * up to 128 KiB.
  */
-export type ChannelPurpose = 'sync' | 'probe' | 'view'
+export type ChannelPurpose = 'sync' | 'probe' | 'view' | 'pubsub'
 
 /** A node or address that the transport could not connect to, or a seed that has not answered yet. */
 export interface DialState {
@@ -253,6 +254,11 @@ interface Dialling {
    * Undefined if it cannot be checked now. Never rejects. Optional, for diagnosis.
    */
   checkAddresses?(peer: NodeId): Promise<boolean | undefined>
+  /**
+   * Keeps a connection to each of these learned nodes, however large the cluster is. Replaces the earlier list. Optional: without
+   * it, a pubsub reaches only those members that are neighbours anyway.
+   */
+  keepConnected?(peers: readonly NodeId[]): void
   /** @internal Like `checkAddresses`, but it waits as long as `checkAlive`, which allows for a slow link. */
   isAccepting?(peer: NodeId): Promise<boolean | undefined>
   /** @internal Opens a further connection to a neighbour, and closes it again. Resolves with true if it answered. Never rejects. */

@@ -83,7 +83,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
 
   #createInternals(): TrackerInternals {
     const { clock, broadcastPeriodMs, downPeriodMs, maxMetaBytes } = this.#options
-    const { ticks, progress, views, catchingUp, thaw, stalled, known } = this.#engine
+    const { ticks, progress, views, catchingUp, thaw, stalled, known, pubsub } = this.#engine
     return {
       clock,
       ticks,
@@ -93,6 +93,8 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
       views,
       catchingUp,
       readiness: this.#readiness,
+      pubsub,
+      warn: (line) => warn(this, line),
       thaw,
       stalled,
       monitored: this.#writes.monitored,
@@ -386,14 +388,17 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     this.#readiness.close()
     const stop = (): Promise<void> => {
       this.#isFinishing = true
-      for (const { finish } of hooks) finish()
+      for (const { finish } of hooks) finish?.()
       this.#isFinishing = false
       const stopped = this.#engine.stop(goodbye)
       this.#writes.monitored.clear()
       return stopped
     }
-    const exchanged = hooks.some(({ exchanges }) => exchanges) ? this.#engine.exchange() : Promise.resolve()
-    const stopping = hooks.length > 0 ? exchanged.then(stop) : stop()
+    const exchanged = hooks.some(({ exchanges }) => exchanges === true)
+      ? this.#engine.exchange()
+      : Promise.resolve()
+    const works = [exchanged, ...hooks.flatMap(({ work }) => work ?? [])]
+    const stopping = hooks.length > 0 ? Promise.all(works).then(stop) : stop()
     this.#events.push(() => this.#readers.close())
     await stopping
     for (const dependent of this.#dependents) await guarded(Reflect.get(dependent, 'close')).call(dependent)

@@ -76,8 +76,10 @@ export interface Diff {
 /** Runs when a node begins to close. `finish` runs before the goodbye, and may still write. */
 export type CloseHook = () => {
   /** In between, the node exchanges writes with its neighbours. */
-  readonly exchanges: boolean
-  readonly finish: () => void
+  readonly exchanges?: boolean
+  /** The goodbye waits for this. It must not reject. */
+  readonly work?: Promise<void>
+  readonly finish?: () => void
 }
 
 /** Reports an event, after the state has changed. */

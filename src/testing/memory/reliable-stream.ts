@@ -1,6 +1,7 @@
 import Denque from 'denque'
 import { backoff } from '../../base/backoff.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
+import type { ChannelPurpose } from '../../tracker/ports.ts'
 import { CPU_MS, spend } from './cpu-costs.ts'
 import { deliveryDelays } from './settings.ts'
 import type { NetworkSettings } from './settings.ts'
@@ -26,7 +27,7 @@ export interface LinkEnd {
 
 /** A message of the node, as the link policy sees it. Other pieces only maintain the connection. */
 export interface MessageInfo {
-  readonly kind: 'gossip' | 'sync' | 'probe' | 'view'
+  readonly kind: 'gossip' | ChannelPurpose
   readonly payload: Uint8Array
 }
 

@@ -8,8 +8,8 @@ export interface LinkMessage {
   readonly from: string
   /** Address of the receiver. */
   readonly to: string
-  /** `gossip`, a message of a `sync` or `probe` channel, or `control`: dials, credits, resets and keep-alives. */
-  readonly kind: 'gossip' | 'sync' | 'probe' | 'view' | 'control'
+  /** `gossip`, a message of a channel, or `control`: dials, credits, resets and keep-alives. */
+  readonly kind: 'gossip' | 'sync' | 'probe' | 'view' | 'pubsub' | 'control'
   /** The message as the node sent it. Undefined for `control`. Do not modify it. */
   readonly payload: Uint8Array | undefined
   /** @internal It is in the packet of the message before it, which was not lost. */

@@ -202,6 +202,10 @@ export class MemoryTransport implements Transport {
     this.#scheduler.forget(peer)
   }
 
+  keepConnected(peers: readonly NodeId[]): void {
+    this.#scheduler.keep(peers)
+  }
+
   /** @internal */
   demote(peer: NodeId): void {
     this.#scheduler.demote(peer)

@@ -8,6 +8,18 @@ export const NODE_TOPIC = '$node'
 /** The revision of protocol 2 that this node follows. Nodes of a lower one send no ages, so they cannot be judged in a large cluster. */
 export const REVISION = 2
 
+/** One half of a pubsub on a node. No node uses an `id` twice, also not after a restart. */
+export type PubSubEnd = {
+  readonly name: string
+  readonly role: 'sender' | 'receiver'
+  readonly id: string
+}
+
+/** Each end may cost every other node a stream, of which a peer accepts 64. */
+export const MAX_PUBSUB_ENDS = 64
+
+const NO_ENDS: readonly PubSubEnd[] = Object.freeze([])
+
 /** How a node describes itself. */
 export interface NodeFacts {
   readonly name: string
@@ -17,6 +29,7 @@ export interface NodeFacts {
   readonly library: string
   readonly downPeriodMs?: number | undefined
   readonly revision: number
+  readonly pubsubs: readonly PubSubEnd[]
 }
 
 export const UNKNOWN_FACTS: NodeFacts = Object.freeze({
@@ -25,22 +38,31 @@ export const UNKNOWN_FACTS: NodeFacts = Object.freeze({
   zone: undefined,
   library: '',
   revision: 0,
+  pubsubs: NO_ENDS,
 })
 
 /** Largest number of addresses of a node. Without a limit, one node could fill the dial queues of all others. */
 const MAX_ADDRESSES = 32
 
-export const factsToMeta = ({ addresses, zone, library, downPeriodMs, revision }: NodeFacts): JsonObject => ({
+export const factsToMeta = ({
+  addresses,
+  zone,
+  library,
+  downPeriodMs,
+  revision,
+  pubsubs,
+}: NodeFacts): JsonObject => ({
   addresses: addresses.slice(0, MAX_ADDRESSES),
   library,
   revision,
   ...(downPeriodMs === undefined ? {} : { downPeriodMs }),
   ...(zone === undefined ? {} : { zone }),
+  ...(pubsubs.length === 0 ? {} : { pubsubs }),
 })
 
 /** Reads an entry of the `$node` topic. A field of the wrong type counts as absent. */
 export function readFacts({ key, meta }: Entry<Json>): NodeFacts {
-  const { addresses, zone, library, downPeriodMs, revision } = isRecord(meta) ? meta : {}
+  const { addresses, zone, library, downPeriodMs, revision, pubsubs } = isRecord(meta) ? meta : {}
   return Object.freeze({
     name: key,
     addresses: readAddresses(addresses),
@@ -48,6 +70,7 @@ export function readFacts({ key, meta }: Entry<Json>): NodeFacts {
     library: isString(library) ? library : '',
     downPeriodMs: typeof downPeriodMs === 'number' && downPeriodMs > 0 ? downPeriodMs : undefined,
     revision: typeof revision === 'number' ? revision : 0,
+    pubsubs: Array.isArray(pubsubs) ? pubsubs.slice(0, MAX_PUBSUB_ENDS).filter(isEnd) : NO_ENDS,
   })
 }
 
@@ -57,5 +80,11 @@ function readAddresses(value: unknown): readonly string[] {
   if (addresses.length <= MAX_ADDRESSES && addresses.every(isString)) return Object.freeze(addresses)
   return Object.freeze(addresses.filter(isString).slice(0, MAX_ADDRESSES))
 }
+
+const isEnd = (value: unknown): value is PubSubEnd =>
+  isRecord(value) &&
+  isString(value['name']) &&
+  isString(value['id']) &&
+  (value['role'] === 'sender' || value['role'] === 'receiver')
 
 const isString = (value: unknown): value is string => typeof value === 'string'

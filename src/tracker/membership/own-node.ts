@@ -4,7 +4,7 @@ import { Writer, type Draft } from '../../core/writer.ts'
 import { LIBRARY_VERSION } from '../../base/version.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import { Identity } from './identity.ts'
-import { factsToMeta, NODE_TOPIC, REVISION } from './node-entry.ts'
+import { factsToMeta, NODE_TOPIC, REVISION, type PubSubEnd } from './node-entry.ts'
 
 /** The clock is wrong from the year 2109 on. Later incarnations must still be safe integers. */
 const MAX_WALL_MS = 2 ** 42
@@ -16,6 +16,7 @@ export class OwnNode {
   readonly #options: ResolvedTrackerOptions
   /** The addresses in the `$node` entry. */
   #addresses: readonly string[] | undefined
+  #pubsubs: readonly PubSubEnd[] = []
 
   constructor(options: ResolvedTrackerOptions, replica: Replica<Json>) {
     const { clock, random, transport } = options
@@ -28,13 +29,17 @@ export class OwnNode {
     this.writer = new Writer(replica, transport.id, incarnation)
   }
 
-  /** The write that creates or updates the `$node` entry. Undefined if the addresses have not changed. */
-  draftNodeEntry(ref: number | undefined): Draft<Json> | undefined {
+  /** The write that creates or updates the `$node` entry. Undefined if its addresses and pubsubs have not changed. */
+  draftNodeEntry(
+    ref: number | undefined,
+    pubsubs: readonly PubSubEnd[] = this.#pubsubs,
+  ): Draft<Json> | undefined {
     const { transport, name, zone, downPeriodMs } = this.#options
     const addresses = transport.addresses()
     const known = this.#addresses
-    if (known?.length === addresses.length && addresses.every((each, i) => each === known[i]))
-      return undefined
+    const isSame = known?.length === addresses.length && addresses.every((each, i) => each === known[i])
+    if (isSame && pubsubs === this.#pubsubs) return undefined
+    this.#pubsubs = pubsubs
     this.#addresses = [...addresses]
     const meta = factsToMeta({
       name,
@@ -43,6 +48,7 @@ export class OwnNode {
       library: LIBRARY_VERSION,
       downPeriodMs,
       revision: REVISION,
+      pubsubs,
     })
     return { kind: 'put', ref, topic: NODE_TOPIC, key: name, meta }
   }

@@ -190,6 +190,10 @@ export class Libp2pTransport implements Transport {
     this.#watchdog.forget(peer)
   }
 
+  keepConnected(peers: readonly NodeId[]): void {
+    this.#peers.mesh.scheduler.keep(peers)
+  }
+
   /** @internal */
   demote(peer: NodeId): void {
     this.#peers.mesh.scheduler.demote(peer)

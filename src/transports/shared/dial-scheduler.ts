@@ -81,6 +81,8 @@ export class DialScheduler implements Links {
   /** Crowded seeds, by the node that answered there. They are not chosen as peers. */
   readonly #replaced = new Map<NodeId, readonly OwnTarget[]>()
   #chosen = new Set<OwnTarget>()
+  /** Peers that are chosen whatever the size of the cluster. Messages wait for their connections, so load does not delay them. */
+  #needed: ReadonlySet<NodeId> = new Set()
   readonly #running = { seed: 0, peer: 0, doubtful: 0 }
   #choosing: Timer | undefined
   #timer: Timer | undefined
@@ -137,6 +139,18 @@ export class DialScheduler implements Links {
     // Otherwise a node could make this one dial invented peers for ever, by changing their addresses.
     if (this.#rules.wasConnected(id)) peer.failures = 0
     this.#dialSoon(peer)
+    this.#chooseSoon()
+  }
+
+  /** See `Transport.keepConnected`. */
+  keep(ids: readonly NodeId[]): void {
+    const before = this.#needed
+    this.#needed = new Set(ids)
+    if (this.#needed.symmetricDifference(before).size === 0) return
+    for (const id of this.#needed.difference(before)) {
+      const peer = this.#peers.get(id)
+      if (peer !== undefined && !peer.isBusy) this.#dialSoon(peer)
+    }
     this.#chooseSoon()
   }
 
@@ -240,6 +254,7 @@ export class DialScheduler implements Links {
   replace(id: NodeId): boolean {
     const seeds = this.#rules.seedsOf(id)
     if (!this.#exceedsFullMesh || seeds.length === 0 || this.#rules.isBorrowed === true) return false
+    if (this.#needed.has(id)) return false
     if (!this.#replaced.has(id)) this.#chooseSoon()
     this.#replaced.set(id, seeds)
     const isReady = (peer: OwnTarget): boolean => this.#isFailing(peer) || this.#rules.isConnected(peer.where)
@@ -316,9 +331,10 @@ export class DialScheduler implements Links {
   #dialSoon(peer: OwnTarget): void {
     if (peer.failures > 0 || this.#rules.isConnected(peer.where)) return
     const spreadMs = Math.min(MAX_SPREAD_MS, JITTER_MS * (this.#exceedsFullMesh ? this.#peers.size : 1))
-    peer.nextAt = this.#rules.hasNeighbours()
-      ? this.#after(this.#yieldMs(peer) + Math.max(0, (peer.notBefore ?? 0) - this.#now), spreadMs)
-      : this.#after(this.#yieldMs(peer), JITTER_MS)
+    peer.nextAt =
+      this.#rules.hasNeighbours() && !this.#needed.has(peer.where)
+        ? this.#after(this.#yieldMs(peer) + Math.max(0, (peer.notBefore ?? 0) - this.#now), spreadMs)
+        : this.#after(this.#yieldMs(peer), JITTER_MS)
   }
 
   /**
@@ -328,6 +344,7 @@ export class DialScheduler implements Links {
    */
   #postpone(target: OwnTarget): boolean {
     if (laneOf(target) !== 'peer' || !this.#rules.hasNeighbours() || this.#rules.isFree === true) return false
+    if (this.#needed.has(target.where)) return false
     const stepMs = Math.min(MAX_SPREAD_MS, JITTER_MS * this.#peers.size) / 2
     const load = this.#rules.load()
     const { knowsCluster, untilCalmMs } = load
@@ -381,6 +398,7 @@ export class DialScheduler implements Links {
       !this.#exceedsFullMesh || !this.#replaced.has(where)
     const peers = [...this.#peers.values()].filter(isCandidate)
     this.#chosen = choosePeers(peers, kept.filter(isCandidate), this.#isFailing, this.#rules)
+    for (const peer of this.#peers.values()) if (this.#needed.has(peer.where)) this.#chosen.add(peer)
     for (const peer of this.#chosen) if (!before.has(peer)) this.#dialSoon(peer)
     this.#schedule()
   }

@@ -293,6 +293,54 @@ export interface ViewRequest {
   readonly maxBytes: number;
 }
 
+/** One message of a pubsub stream. The sender opens the stream, and sends a hello, pieces, and perhaps the end mark. */
+export interface PubSubMessage {
+  readonly kind:
+    | { readonly $case: "hello"; readonly value: PubSubHello }
+    | { readonly $case: "piece"; readonly value: PubSubPiece }
+    | //
+    /** The end mark: the number of all messages of the stream. */
+    { readonly $case: "end"; readonly value: number }
+    | { readonly $case: "receipt"; readonly value: PubSubReceipt }
+    | //
+    /** The receiver takes no more messages: it has read the end mark, or does not exist. */
+    { readonly $case: "closed"; readonly value: boolean }
+    | undefined;
+}
+
+/** It asks for a receipt. */
+export interface PubSubHello {
+  /** The ids of both ends, as the entries in `$node` list them. */
+  readonly sender: string;
+  readonly receiver: string;
+  /** Rises when the sender has forgotten this receiver, and numbers its messages from 0 again. */
+  readonly series: number;
+  /** The number of the oldest message that the sender still has. */
+  readonly first: number;
+  /** Messages with this or a higher number have never been sent. */
+  readonly unsent: number;
+  /** The time since the sender last published before this series began. Absent if it never did. */
+  readonly earlierMs?: number | undefined;
+}
+
+export interface PubSubPiece {
+  /** The number of the first record. All pieces of the same records repeat it. */
+  readonly first: number;
+  /** Records, or a part of them. May be empty. */
+  readonly data: Uint8Array;
+  /** The records continue in the next piece. */
+  readonly more: boolean;
+  /** It asks for a receipt. */
+  readonly ask: boolean;
+}
+
+export interface PubSubReceipt {
+  /** The receiver needs no message with a lower number. */
+  readonly next: number;
+  /** Nobody asked for it. It shows that a slow receiver makes progress. */
+  readonly unasked: boolean;
+}
+
 function createBaseGossip(): Gossip {
   return { kind: undefined };
 }
@@ -2423,6 +2471,335 @@ export const ViewRequest: MessageFns<ViewRequest> = {
             }
 
             message.maxBytes = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePubSubMessage(): PubSubMessage {
+  return { kind: undefined };
+}
+
+export const PubSubMessage: MessageFns<PubSubMessage> = {
+  encode(message: PubSubMessage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.kind?.$case) {
+      case "hello":
+        PubSubHello.encode(message.kind.value, writer.uint32(10).fork()).join();
+        break;
+      case "piece":
+        PubSubPiece.encode(message.kind.value, writer.uint32(18).fork()).join();
+        break;
+      case "end":
+        writer.uint32(24).uint64(message.kind.value);
+        break;
+      case "receipt":
+        PubSubReceipt.encode(message.kind.value, writer.uint32(34).fork()).join();
+        break;
+      case "closed":
+        writer.uint32(40).bool(message.kind.value);
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PubSubMessage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePubSubMessage() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.kind = { $case: "hello", value: PubSubHello.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.kind = { $case: "piece", value: PubSubPiece.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.kind = { $case: "end", value: longToNumber(reader.uint64()) };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.kind = { $case: "receipt", value: PubSubReceipt.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.kind = { $case: "closed", value: reader.bool() };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePubSubHello(): PubSubHello {
+  return { sender: "", receiver: "", series: 0, first: 0, unsent: 0, earlierMs: undefined };
+}
+
+export const PubSubHello: MessageFns<PubSubHello> = {
+  encode(message: PubSubHello, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.sender !== "") {
+      writer.uint32(10).string(message.sender);
+    }
+    if (message.receiver !== "") {
+      writer.uint32(18).string(message.receiver);
+    }
+    if (message.series !== 0) {
+      writer.uint32(24).uint64(message.series);
+    }
+    if (message.first !== 0) {
+      writer.uint32(32).uint64(message.first);
+    }
+    if (message.unsent !== 0) {
+      writer.uint32(40).uint64(message.unsent);
+    }
+    if (message.earlierMs !== undefined) {
+      writer.uint32(48).uint64(message.earlierMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PubSubHello {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePubSubHello() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.sender = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.receiver = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.series = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.first = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.unsent = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.earlierMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePubSubPiece(): PubSubPiece {
+  return { first: 0, data: new Uint8Array(0), more: false, ask: false };
+}
+
+export const PubSubPiece: MessageFns<PubSubPiece> = {
+  encode(message: PubSubPiece, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.first !== 0) {
+      writer.uint32(8).uint64(message.first);
+    }
+    if (message.data.length !== 0) {
+      writer.uint32(18).bytes(message.data);
+    }
+    if (message.more !== false) {
+      writer.uint32(24).bool(message.more);
+    }
+    if (message.ask !== false) {
+      writer.uint32(32).bool(message.ask);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PubSubPiece {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePubSubPiece() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.first = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.data = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.more = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.ask = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePubSubReceipt(): PubSubReceipt {
+  return { next: 0, unasked: false };
+}
+
+export const PubSubReceipt: MessageFns<PubSubReceipt> = {
+  encode(message: PubSubReceipt, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.next !== 0) {
+      writer.uint32(8).uint64(message.next);
+    }
+    if (message.unasked !== false) {
+      writer.uint32(16).bool(message.unasked);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PubSubReceipt {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePubSubReceipt() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.next = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.unasked = reader.bool();
             continue;
           }
         }

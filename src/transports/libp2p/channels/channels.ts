@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events'
 import type { Stream } from '@libp2p/interface'
 import { isError } from '../../../base/realms.ts'
 import type { NodeId } from '../../../core/frame.ts'
-import { MAX_PROBE_BYTES } from '../../../core/scale.ts'
+import { MAX_PROBE_BYTES, MAX_PUBSUB_BYTES } from '../../../core/scale.ts'
 import { RollcallError } from '../../../base/errors.ts'
 import type { Channel, ChannelPurpose } from '../../../tracker/ports.ts'
 import { systemClock } from '../../../base/time/system.ts'
@@ -13,7 +13,12 @@ import { PacedStream } from './paced-stream.ts'
 import { FramedChannel, type ChannelLimits } from './framed-channel.ts'
 import { protocolOf } from '../protocols.ts'
 
-const PURPOSES: readonly ChannelPurpose[] = ['sync', 'probe', 'view']
+const PURPOSES: readonly ChannelPurpose[] = ['sync', 'probe', 'view', 'pubsub']
+/**
+ * The channels that stay open while nothing happens, with their longest message. Their users time the answers and limit what is on
+ * its way themselves.
+ */
+const STANDING: Partial<Record<ChannelPurpose, number>> = { probe: MAX_PROBE_BYTES, pubsub: MAX_PUBSUB_BYTES }
 /** Open channels per peer, purpose and direction. The tracker opens a handful; the rest is for channels that close slowly. */
 const STREAM_LIMITS = { maxInboundStreams: 64, maxOutboundStreams: 64 }
 
@@ -101,11 +106,11 @@ export class Channels {
     const stream = byteStreamOf(raw)
     const [peer, links] = [connection.remotePeer.toString(), this.#links()]
     const askReceipt = (signal: AbortSignal): Promise<void> => this.flush(connection, signal)
-    const paced =
-      purpose === 'probe' ? stream : new PacedStream(stream, askReceipt, systemClock, links?.isLinkFull(peer))
-    // A probe stream stays open for the next question, and the prober times the answers.
-    const mayBeIdle = purpose === 'probe'
-    const maxMessageBytes = Math.max(this.#limits.maxMessageBytes, mayBeIdle ? MAX_PROBE_BYTES : 0)
+    const mayBeIdle = purpose in STANDING
+    const paced = mayBeIdle
+      ? stream
+      : new PacedStream(stream, askReceipt, systemClock, links?.isLinkFull(peer))
+    const maxMessageBytes = Math.max(this.#limits.maxMessageBytes, STANDING[purpose] ?? 0)
     const limits = { ...this.#limits, mayBeIdle, maxMessageBytes }
     const channel = new FramedChannel(paced, limits, () => links?.heard(peer))
     this.#open.add(channel)

@@ -1,0 +1,94 @@
+import Denque from 'denque'
+import type { NodeId } from '../core/frame.ts'
+
+/** Records for the same members. All their queues share it, so nobody may change it. */
+export interface Batch {
+  readonly records: Buffer
+  readonly count: number
+  /** Undefined: for all members. */
+  readonly to: NodeId | undefined
+}
+
+/** The memory of a batch without its records, roughly. */
+const BATCH_BYTES = 256
+
+/** The messages that one receiver has not confirmed yet. They are numbered from 0, without holes. */
+export class BatchQueue {
+  /** The number of the oldest message here, of the next one to take, and of the next one to be added. */
+  first = 0
+  next = 0
+  end = 0
+  readonly #batches = new Denque<Batch>()
+  readonly #waits = new Denque<{ readonly end: number } & PromiseWithResolvers<void>>()
+  #taken = 0
+  #bytes = 0
+
+  /** Drops the oldest batches above the limit, but never the new one. Returns how many of their messages were not taken. */
+  push(batch: Batch, maxBytes: number): number {
+    const { next } = this
+    this.#batches.push(batch)
+    this.#bytes += batch.records.length + BATCH_BYTES
+    this.end += batch.count
+    while (this.#bytes > maxBytes && this.#batches.length > 1)
+      this.confirm(this.first + (this.#batches.peekFront()?.count ?? 0))
+    return this.next - next
+  }
+
+  /** Counts messages that were dropped before they got here. The queue must be empty. */
+  skip(count: number): void {
+    this.first = this.next = this.end += count
+  }
+
+  /** The batch that `take` would return. */
+  peek(): Batch | undefined {
+    return this.#batches.peekAt(this.#taken)
+  }
+
+  /** The batch stays here until it is confirmed. */
+  take(): Batch | undefined {
+    const batch = this.peek()
+    if (batch !== undefined) this.#taken++
+    this.next += batch?.count ?? 0
+    return batch
+  }
+
+  /** `take` begins again with the oldest batch. */
+  rewind(): void {
+    this.#taken = 0
+    this.next = this.first
+  }
+
+  /** Removes the batches that end at or before this number. */
+  confirm(end: number): void {
+    for (let batch; (batch = this.#batches.peekFront()) !== undefined && this.first + batch.count <= end;) {
+      if (this.#taken === 0) this.take()
+      this.#batches.shift()
+      this.#taken--
+      this.#bytes -= batch.records.length + BATCH_BYTES
+      this.first += batch.count
+    }
+    this.release(this.first)
+  }
+
+  /** Resolves when all messages that are here now have left, or at `release`. */
+  emptied(): Promise<void> | undefined {
+    const { first, end } = this
+    if (first === end) return undefined
+    if (this.#waits.peekBack()?.end !== end) this.#waits.push({ end, ...Promise.withResolvers() })
+    return this.#waits.peekBack()?.promise
+  }
+
+  /** The highest `end` for which somebody waits. */
+  get awaited(): number {
+    return this.#waits.peekBack()?.end ?? 0
+  }
+
+  /** Ends the waits of `emptied` up to this number. */
+  release(end: number): void {
+    while ((this.#waits.peekFront()?.end ?? Infinity) <= end) this.#waits.shift()?.resolve()
+  }
+
+  toArray(): Batch[] {
+    return this.#batches.toArray()
+  }
+}

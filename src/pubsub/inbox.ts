@@ -1,0 +1,166 @@
+import { sleep } from '../base/time/waits.ts'
+import type { NodeId } from '../core/frame.ts'
+import type { Channel } from '../tracker/ports.ts'
+import { aboveLimit } from '../wire/check.ts'
+import { decodePubSubMessage, encodePubSubMessage, type PubSubHello } from '../wire/pubsub-message.ts'
+import { Patience } from './patience.ts'
+import { MAX_RECORD_BYTES } from './records.ts'
+import { Source, type Audience } from './source.ts'
+
+/** Slow listeners can keep a receipt back for longer than the sender waits. So it is told of their progress this often, ms. */
+const PROGRESS_MS = 1_000
+const GIVEN_UP = new Error('the receiver has given up this stream')
+
+/** A stream whose hello has been read. */
+export interface Incoming {
+  readonly hello: PubSubHello
+  readonly channel: Channel
+  readonly reader: AsyncIterator<Uint8Array>
+}
+
+export interface InboxOwner extends Audience {
+  /** Since when M2 holds. */
+  readonly readyAt: number | undefined
+  /** An inbox has got a stream, lost it, or has waited long enough. */
+  update(): void
+}
+
+/** What a receiver knows of one sender. It outlives each channel, so a message that is sent again is not delivered again. */
+export class Inbox {
+  readonly node: NodeId
+  /** Whether its node is up, and lists the sender. */
+  isUp = true
+  readonly #owner: InboxOwner
+  readonly #patience: Patience
+  #source: Source | undefined
+  #series = -1
+  #channel: Channel | undefined
+  /** `ended`: the end mark has arrived. `reported`: the sender went without it, which has caused a gap. */
+  #state: 'open' | 'ended' | 'reported' = 'open'
+
+  constructor(owner: InboxOwner, node: NodeId) {
+    this.#owner = owner
+    this.node = node
+    this.#patience = new Patience(owner.local.clock, () => owner.update())
+    this.#patience.expect()
+  }
+
+  /** Whether it needs a connection to its node. */
+  get isWanted(): boolean {
+    return this.isUp && this.#state !== 'ended'
+  }
+
+  get isMissing(): boolean {
+    return this.isWanted && this.#channel === undefined
+  }
+
+  /** Whether `whenReady` should wait for its first stream. */
+  get isAwaited(): boolean {
+    return this.isMissing && this.#source === undefined && !this.#patience.isOver
+  }
+
+  /** The sender is up. */
+  isThere(): void {
+    this.isUp = true
+    if (this.#state === 'reported') this.#state = 'open'
+  }
+
+  /** The sender is down or gone. A goodbye can overtake the last messages, so its stream may go on. Returns true when all is over. */
+  wentAway(): boolean {
+    const { local, readyAt } = this.#owner
+    if (this.isUp) this.#patience.reset()
+    this.isUp = false
+    if (
+      this.#channel !== undefined &&
+      !this.#patience.isOver &&
+      local.pubsub.parts.transport.allows(this.node)
+    ) {
+      this.#patience.expect()
+      return false
+    }
+    this.stop()
+    if (this.#state !== 'open') return true
+    this.#state = 'reported'
+    if (this.#source !== undefined || readyAt !== undefined) this.#owner.gap(this.node)
+    return true
+  }
+
+  stop(): void {
+    this.#patience.reset()
+    this.#channel?.abort(GIVEN_UP)
+    this.#channel = undefined
+  }
+
+  /** Reads a stream, which replaces the one before it. Resolves with true at the end mark. Throws if it breaks, or breaks a rule. */
+  async read(incoming: Incoming): Promise<boolean> {
+    const { hello, channel } = incoming
+    if (hello.series < this.#series) return false
+    this.stop()
+    this.#channel = channel
+    try {
+      const source = this.#sourceFor(hello)
+      this.#owner.update()
+      return await this.#readPieces(incoming, source)
+    } finally {
+      if (this.#channel === channel) this.#channel = undefined
+      this.#owner.update()
+    }
+  }
+
+  #sourceFor({ series, first, unsent, earlierMs }: PubSubHello): Source {
+    const { local, readyAt = Infinity } = this.#owner
+    const known = this.#source
+    const source = known !== undefined && series === this.#series ? known : new Source(this.#owner, this.node)
+    this.#source = source
+    this.#series = series
+    // Without a record of this series, whatever was sent before may have been delivered, and must not be again.
+    const start = source === known ? first : Math.max(first, unsent)
+    const hasMissedEarlier = known !== undefined || local.clock.now() - (earlierMs ?? Infinity) > readyAt
+    if (source !== known && start === 0 && hasMissedEarlier) this.#owner.gap(this.node)
+    source.skipTo(start)
+    return source
+  }
+
+  async #readPieces({ channel, reader }: Incoming, source: Source): Promise<boolean> {
+    const { clock } = this.#owner.local
+    let toldAt = 0
+    const tell = (unasked: boolean): Promise<void> => {
+      toldAt = clock.now()
+      const receipt = encodePubSubMessage({ $case: 'receipt', value: { next: source.next, unasked } })
+      // The sender may have closed its connection. What has arrived is delivered all the same.
+      return channel.send(receipt).catch(() => undefined)
+    }
+    await tell(false)
+    const parts: Uint8Array[] = []
+    let bytes = 0
+    for (;;) {
+      const step = await reader.next()
+      if (step.done === true || this.#channel !== channel) return false
+      const message = decodePubSubMessage(step.value)
+      this.#patience.reset()
+      if (!this.isUp) this.#patience.expect()
+      if (message?.$case === 'end') {
+        source.skipTo(message.value)
+        this.#state = 'ended'
+        return true
+      }
+      if (message?.$case !== 'piece') continue
+      const { first, data, more, ask } = message.value
+      bytes += data.length
+      if (bytes > MAX_RECORD_BYTES)
+        throw aboveLimit(`a published message has more than ${MAX_RECORD_BYTES} bytes`)
+      if (data.length > 0) parts.push(data)
+      if (!more && bytes > 0) {
+        const records =
+          parts.length > 1 ? Buffer.concat(parts) : Buffer.from(data.buffer, data.byteOffset, data.length)
+        bytes = parts.length = 0
+        for (const _ of source.deliver(first, records)) {
+          await sleep(clock, 0)
+          if (this.#channel !== channel) return false
+          if (clock.now() - toldAt > PROGRESS_MS) await tell(true)
+        }
+      }
+      if (ask) await tell(false)
+    }
+  }
+}

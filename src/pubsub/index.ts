@@ -1,0 +1,5 @@
+export { PUBSUB_DEFAULTS } from './options.ts'
+export type { PubSubOptions } from './options.ts'
+export { createPubSub } from './pubsub.ts'
+export type { PubSub } from './pubsub.ts'
+export type { Payload, PublishOptions, PubSubEvents, PubSubMessage } from './types.ts'

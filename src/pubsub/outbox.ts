@@ -1,0 +1,168 @@
+import { backoff } from '../base/backoff.ts'
+import { toError } from '../base/errors.ts'
+import type { Timer } from '../base/time/clock.ts'
+import type { NodeId } from '../core/frame.ts'
+import type { LocalNode } from '../tracker/local-node.ts'
+import type { Channel } from '../tracker/ports.ts'
+import { decodePubSubMessage, type PubSubHello } from '../wire/pubsub-message.ts'
+import { BatchQueue, type Batch } from './batch-queue.ts'
+import { Patience } from './patience.ts'
+import { StreamWriter } from './stream-writer.ts'
+
+/** Pauses before a stream is opened again, ms. The first are short, because the receiver may just be learning of this sender. */
+const RETRY_MS = { first: 10, most: 1_000 }
+const GIVEN_UP = new Error('the sender has given up this stream')
+
+/** The way from a sender to one receiver. Messages stay in it until they are confirmed, so a broken channel loses none. */
+export class Outbox {
+  readonly node: NodeId
+  /** Why the last stream ended. */
+  failure: Error | undefined
+  readonly #local: LocalNode
+  readonly #ids: Pick<PubSubHello, 'sender' | 'receiver' | 'series'>
+  readonly #earlierAt: number | undefined
+  readonly #queue = new BatchQueue()
+  readonly #patience: Patience
+  /** `down`: it only counts messages, until the node returns. `closed`: the receiver takes no more. */
+  #state: 'up' | 'down' | 'closed' = 'up'
+  #opening: AbortController | undefined
+  #channel: Channel | undefined
+  #writer: StreamWriter | undefined
+  #retry: Timer | undefined
+  #failures = 0
+  /** Messages from this number on were never sent. */
+  #unsent = 0
+  #onEnd: (() => void) | undefined
+
+  /**
+   * @param earlierAt - when the sender last published a message that this outbox does not count
+   * @param dropped - messages that it counts, but does not get
+   */
+  constructor(
+    local: LocalNode,
+    node: NodeId,
+    ids: Pick<PubSubHello, 'sender' | 'receiver' | 'series'>,
+    earlierAt: number | undefined,
+    dropped = 0,
+  ) {
+    this.#local = local
+    this.node = node
+    this.#ids = ids
+    this.#earlierAt = earlierAt
+    this.#queue.skip(dropped)
+    this.#patience = new Patience(local.clock, () => this.#release())
+  }
+
+  /** Whether it needs a connection to its node. */
+  get isWanted(): boolean {
+    return this.#state === 'up'
+  }
+
+  get isMissing(): boolean {
+    return this.isWanted && this.#writer?.isOpen !== true
+  }
+
+  push(batch: Batch, maxBytes: number): void {
+    if (this.#state === 'up') this.#local.pubsub.counts.dropped += this.#queue.push(batch, maxBytes)
+    else this.#queue.skip(batch.count)
+  }
+
+  write(asks?: boolean): void {
+    this.#writer?.write(asks)
+  }
+
+  /** Resolves when the receiver has all that was pushed until now, or makes no progress. `write` must follow. */
+  flushed(): Promise<void> | undefined {
+    const emptied = this.#patience.isOver ? undefined : this.#queue.emptied()
+    if (emptied !== undefined) this.#patience.expect()
+    return emptied
+  }
+
+  /** Sends the end mark after the last message. Resolves when the receiver has it, or makes no progress. */
+  end(): Promise<void> | undefined {
+    if (this.#state !== 'up' || this.#patience.isOver) return undefined
+    const ended = new Promise<void>((resolve) => (this.#onEnd = resolve))
+    if (this.#writer !== undefined) this.#writer.mark = 'due'
+    this.#patience.expect()
+    this.write()
+    return ended
+  }
+
+  /** The node is up. Opens a stream if it is a neighbour. */
+  connect(): void {
+    if (this.#state === 'closed' || this.#opening !== undefined) return
+    this.#state = 'up'
+    this.#patience.expect()
+    this.#retry?.cancel()
+    if (this.#local.pubsub.parts.transport.neighbours().includes(this.node))
+      void this.#run((this.#opening = new AbortController()))
+  }
+
+  /** Drops all messages. Those for a receiver that has closed do not count as dropped. */
+  giveUp(state: 'down' | 'closed', isLoss: boolean): void {
+    if (this.#state === 'closed') return
+    if (isLoss) this.#local.pubsub.counts.dropped += this.#queue.end - this.#queue.first
+    this.#state = state
+    this.#queue.confirm(this.#queue.end)
+    this.#hangUp()
+    this.#patience.reset()
+    this.#release()
+  }
+
+  #release(): void {
+    this.#queue.release(this.#queue.end)
+    this.#onEnd?.()
+  }
+
+  #hangUp(): void {
+    this.#retry?.cancel()
+    this.#opening?.abort(GIVEN_UP)
+    this.#channel?.abort(GIVEN_UP)
+    this.#unsent = Math.max(this.#unsent, this.#writer?.isOpen === true ? this.#queue.next : 0)
+    this.#opening = this.#channel = this.#writer = undefined
+    this.#queue.rewind()
+  }
+
+  async #run(opening: AbortController): Promise<void> {
+    try {
+      const channel = await this.#local.pubsub.parts.transport.open(this.node, 'pubsub', opening.signal)
+      if (this.#opening === opening) await this.#converse(channel)
+      else channel.abort(GIVEN_UP)
+    } catch (error) {
+      this.failure = toError(error)
+    }
+    if (this.#opening !== opening) return
+    this.#hangUp()
+    this.#patience.expect()
+    this.#retry = this.#local.clock.setTimer(
+      () => this.connect(),
+      backoff(RETRY_MS.first, RETRY_MS.most, this.#failures++),
+    )
+  }
+
+  async #converse(channel: Channel): Promise<void> {
+    const { clock } = this.#local
+    const queue = this.#queue
+    const earlierMs = this.#earlierAt === undefined ? undefined : Math.ceil(clock.now() - this.#earlierAt)
+    const hello = { ...this.#ids, first: queue.first, unsent: this.#unsent, earlierMs }
+    const writer = new StreamWriter(clock, channel, queue, hello)
+    if (this.#onEnd !== undefined) writer.mark = 'due'
+    this.#channel = channel
+    this.failure = undefined
+    this.#writer = writer
+    for await (const bytes of channel.messages) {
+      if (this.#writer !== writer) return
+      const message = decodePubSubMessage(bytes)
+      if (message?.$case === 'closed') this.giveUp('closed', false)
+      if (message?.$case !== 'receipt') continue
+      queue.confirm(message.value.next)
+      // A receiver that answers each hello, and breaks each stream after it, must not keep a caller waiting for ever.
+      if (writer.isOpen || this.#unsent <= queue.first) {
+        this.#failures = 0
+        this.#patience.reset()
+      }
+      if (!message.value.unasked) writer.answered()
+      if (queue.awaited > 0 || this.#onEnd !== undefined) this.#patience.expect()
+    }
+  }
+}

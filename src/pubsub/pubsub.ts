@@ -1,0 +1,212 @@
+import { outsideRequests } from '../base/context.ts'
+import { Emitter } from '../base/emitter.ts'
+import { RollcallError } from '../base/errors.ts'
+import { subscription, type Subscription } from '../base/subscription.ts'
+import { argumentError, checkOptions } from '../base/validation.ts'
+import type { NodeId } from '../core/frame.ts'
+import type { JsonInput } from '../core/json.ts'
+import { checkName } from '../tracker/arguments.ts'
+import { localNodeOf, type LocalNode } from '../tracker/local-node.ts'
+import { monitorOf } from '../tracker/monitors/monitor-of.ts'
+import type { PubSubDriver } from '../tracker/pubsub-port.ts'
+import type { Tracker } from '../tracker/tracker.ts'
+import type { AnyTopics, MetaOf } from '../tracker/types.ts'
+import { WIRE_LIMITS } from '../wire/limits.ts'
+import type { Member, User } from './member.ts'
+import { resolvePubSubOptions, type PubSubOptions } from './options.ts'
+import { draftOf } from './records.ts'
+import type { Listener } from './subscriptions.ts'
+import { Switchboard } from './switchboard.ts'
+import type { Payload, PublishOptions, PubSubEvents, PubSubMessage } from './types.ts'
+
+type ValueIn =
+  | JsonInput
+  | { toJSON(): unknown }
+  | readonly ValueIn[]
+  | { readonly [field: string]: ValueIn | undefined }
+
+/**
+ * Sends messages to the subscribers of a topic on all members. Nothing is stored. A message arrives at most once, and in the order
+ * of its sender. A loss causes the event `gap`.
+ *
+ * @typeParam Topics - the type of the payloads of each topic, as in `{ [room: string]: Line }`. Nothing checks it at run time
+ */
+export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
+  readonly #local: LocalNode
+  readonly #member: Member
+  readonly #user: User
+  /** The function that ends each subscription. */
+  readonly #ends = new Set<() => void>()
+  readonly #watchers = new Set<() => void>()
+  readonly #ready: PromiseWithResolvers<boolean> = Promise.withResolvers()
+  readonly #detach: () => void
+  #closing: Promise<void> | undefined
+
+  /** @internal Use `createPubSub`. */
+  constructor(local: LocalNode, given: PubSubOptions) {
+    super(['gap', 'problem', 'close'])
+    const options = resolvePubSubOptions(given)
+    this.#local = local
+    this.#checkOpen()
+    // It may come from another copy of this package.
+    const board = (local.pubsub.driver ??= new Switchboard(local)) as PubSubDriver &
+      Pick<Switchboard, 'memberOf'>
+    this.#member = board.memberOf(options.name)
+    this.#user = {
+      options,
+      gap: (node) => this.closed || this.dispatch('gap', { node }),
+      problem: (event) => this.closed || this.dispatch('problem', event),
+      membersChanged: () => this.#watchers.forEach((watcher) => watcher()),
+    }
+    local.closeHooks.add(this.#onNodeClosing)
+    // A node that finds its id in use by another process closes without hooks.
+    this.#detach = local.tracker.attach(this)
+    void this.#member.join(this.#user).then(this.#ready.resolve)
+  }
+
+  /** True after `close`, and when the node is closing. */
+  get closed(): boolean {
+    return this.#closing !== undefined || this.#local.tracker.closed
+  }
+
+  /** @internal The id of this node. */
+  get id(): NodeId {
+    return this.#local.tracker.id
+  }
+
+  /** @internal The other nodes to which a message goes now. */
+  get members(): readonly NodeId[] {
+    return this.#member.others
+  }
+
+  /** @internal Calls back whenever `members` may have changed. A member that stops cleanly leaves after its last message. */
+  watchMembers(listener: () => void): () => void {
+    this.#watchers.add(listener)
+    return () => void this.#watchers.delete(listener)
+  }
+
+  /**
+   * Resolves with true when the node is ready, and the other members send to it. From then on, a subscription gets all that they
+   * publish. It waits at most 5 s for a member that cannot connect. Resolves with false if the pubsub closes first. Never rejects.
+   *
+   * `publish` and `subscribe` need not wait for it.
+   */
+  async whenReady(): Promise<boolean> {
+    return (await this.#ready.promise) && !this.closed
+  }
+
+  /**
+   * Calls the listener with each message of the topic. It is local, and counts at once. If the listener throws, the other
+   * subscribers still get the message, and the error surfaces as `uncaughtException`. Nothing waits for an async listener.
+   *
+   * Throws `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_LIMIT_EXCEEDED` and `ROLLCALL_CLOSED`.
+   *
+   * @param options - `until`: the subscription ends with this socket, monitor or `AbortSignal`, or whatever else `Monitor.of` follows
+   * @example
+   * pubsub.subscribe('room:lobby', ({ json }) => socket.send(json), { until: socket })
+   */
+  subscribe<Topic extends string>(
+    topic: Topic,
+    listener: (message: PubSubMessage<MetaOf<Topics, Topic, Payload>>) => void,
+    options: { readonly until?: object | undefined } = {},
+  ): Subscription {
+    checkOptions(options, ['until'])
+    checkName('topic', topic, WIRE_LIMITS.maxKeyBytes)
+    if (typeof (listener as unknown) !== 'function')
+      throw argumentError('The listener', listener, 'must be a function')
+    const until = options.until === undefined ? undefined : monitorOf(options.until)
+    if (until?.closed === true) return subscription(() => undefined)
+    this.#checkOpen()
+    const { receiver } = this.#member
+    if (receiver === undefined || this.#user.options.publishOnly)
+      throw argumentError('The topic', topic, 'a pubsub with the option publishOnly cannot subscribe')
+    return subscription(receiver.subscriptions.add(topic, listener as Listener, until, this.#ends))
+  }
+
+  /**
+   * Sends a message to the subscribers of a topic on all members, this node included. It never waits, and calls no listener. The
+   * payload is copied at once.
+   *
+   * A payload is a `Uint8Array` or JSON, of at most 4 MiB. Fields that are `undefined` are left out, and `toJSON` is called. What
+   * JSON would change, such as `NaN` or a `Map`, is refused.
+   *
+   * Throws `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_LIMIT_EXCEEDED` and `ROLLCALL_CLOSED`. Then nothing is sent.
+   */
+  publish<Topic extends string>(
+    topic: Topic,
+    payload: MetaOf<Topics, Topic, ValueIn | Uint8Array>,
+    options?: PublishOptions,
+  ): void {
+    if (options !== undefined) checkOptions(options, ['event', 'to'])
+    const { event, to } = options ?? {}
+    checkName('topic', topic, WIRE_LIMITS.maxKeyBytes)
+    if (event !== undefined) checkName('event', event, WIRE_LIMITS.maxKeyBytes)
+    if (to !== undefined) checkName('to', to, WIRE_LIMITS.maxOwnerBytes)
+    // A getter of the payload may publish or close, so nothing is changed or decided before this.
+    const draft = draftOf(topic, event ?? 'message', payload)
+    this.#checkOpen()
+    this.#member.sender.publish(draft, to)
+  }
+
+  /**
+   * Resolves when the listeners of each member have had all that was published until now. A fast sender awaits it now and then, so
+   * that no queue overflows. A member that makes no progress for 5 s is not awaited until it does again. Never rejects.
+   */
+  flush(): Promise<void> {
+    return this.#closing ?? this.#member.flush()
+  }
+
+  /**
+   * Gives the subscribers the last messages of this node, and ends the subscriptions. Resolves when the other members have these
+   * messages too, with the limit of `flush`. The node stays open. A pubsub also closes with its node. Idempotent. Never rejects.
+   */
+  close(): Promise<void> {
+    const { sender, receiver } = this.#member
+    if (!this.closed) {
+      sender.seal()
+      receiver?.own.deliver(true)
+    }
+    return (this.#closing ??= outsideRequests(() => this.#close()))
+  }
+
+  /** For `using`, which does not wait for the other members. */
+  [Symbol.dispose](): void {
+    void this.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  readonly #onNodeClosing = (): { readonly work: Promise<void> } => ({ work: this.close() })
+
+  async #close(): Promise<void> {
+    for (const end of this.#ends) end()
+    this.#ready.resolve(false)
+    await this.#member.leave(this.#user)
+    this.#local.closeHooks.delete(this.#onNodeClosing)
+    this.#detach()
+    this.dispatch('close')
+  }
+
+  #checkOpen(): void {
+    if (this.closed) throw new RollcallError('ROLLCALL_CLOSED', 'the pubsub or its node is closed')
+  }
+}
+
+/**
+ * Creates a pubsub on a tracker or a registry. One serves all topics of a process. Several of one name on one node share their
+ * streams, and the largest `maxQueueBytes` counts.
+ *
+ * Throws `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_INVALID_OPTION` and `ROLLCALL_CLOSED`. Throws `ROLLCALL_LIMIT_EXCEEDED` above 32
+ * names on one node.
+ *
+ * @example
+ * const pubsub = createPubSub<{ [room: string]: Line }>(registry)
+ */
+export function createPubSub<Topics = AnyTopics>(
+  node: Tracker | { readonly tracker: Tracker },
+  options: PubSubOptions = {},
+): PubSub<Topics> {
+  return outsideRequests(() => new PubSub<Topics>(localNodeOf(node), options))
+}

@@ -1,0 +1,82 @@
+import type { NodeId } from '../core/frame.ts'
+import type { LocalNode } from '../tracker/local-node.ts'
+import type { PubSubEnd } from '../tracker/membership/node-entry.ts'
+import type { ListedEnd } from '../tracker/pubsub-port.ts'
+import { Inbox, type InboxOwner, type Incoming } from './inbox.ts'
+import { OwnMessages } from './own-messages.ts'
+import { keyOf } from './sender.ts'
+import { Subscriptions } from './subscriptions.ts'
+
+export interface ReceiverParts {
+  /** The ends of other nodes. */
+  readonly listed: () => readonly ListedEnd[]
+  readonly gap: (node: NodeId) => void
+}
+
+/** Takes the messages of all senders of one name, also those of this node, and gives them to the subscribers. */
+export class Receiver implements InboxOwner {
+  readonly local: LocalNode
+  readonly end: PubSubEnd
+  readonly subscriptions = new Subscriptions()
+  /** By `keyOf` of their senders. */
+  readonly links = new Map<string, Inbox>()
+  readonly own: OwnMessages
+  readyAt: number | undefined
+  readonly #parts: ReceiverParts
+  readonly #ready: PromiseWithResolvers<void> = Promise.withResolvers()
+  #knowsMembers = false
+  #isStopped = false
+
+  constructor(local: LocalNode, end: PubSubEnd, parts: ReceiverParts) {
+    this.local = local
+    this.end = end
+    this.#parts = parts
+    this.own = new OwnMessages(this)
+  }
+
+  /** This node knows all members now. Resolves when each sends to this receiver or has had its time, and at `stop`. */
+  knowsMembers(): Promise<void> {
+    this.#knowsMembers = true
+    this.update()
+    return this.#ready.promise
+  }
+
+  gap(node: NodeId): void {
+    if (!this.#isStopped) this.#parts.gap(node)
+  }
+
+  /** Follows the senders that other nodes list. */
+  update(): void {
+    if (this.#isStopped) return
+    const senders = new Map(
+      this.#parts
+        .listed()
+        .filter(({ role }) => role === 'sender')
+        .map((end) => [keyOf(end), end]),
+    )
+    for (const [key, { node, isUp }] of senders)
+      if (isUp) this.links.getOrInsertComputed(key, () => new Inbox(this, node)).isThere()
+    for (const [key, inbox] of this.links) {
+      const sender = senders.get(key)
+      if (sender?.isUp !== true && inbox.wentAway() && sender === undefined) this.links.delete(key)
+    }
+    if (!this.#knowsMembers || this.links.values().some(({ isAwaited }) => isAwaited)) return
+    this.readyAt ??= this.local.clock.now()
+    this.#ready.resolve()
+  }
+
+  /** Ignores a sender that is not listed here, or not up. That one tries again. Otherwise as `Inbox.read`. */
+  async accept(node: NodeId, incoming: Incoming): Promise<boolean> {
+    this.update()
+    const inbox = this.links.get(keyOf({ node, id: incoming.hello.sender }))
+    return inbox?.isUp === true && inbox.read(incoming)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.own.queue.confirm(this.own.queue.end)
+    for (const inbox of this.links.values()) inbox.stop()
+    this.links.clear()
+    this.#ready.resolve()
+  }
+}

@@ -1,0 +1,40 @@
+import { createPubSub, type PubSub, type PubSubMessage, type PubSubOptions } from '../../src/pubsub/index.ts'
+import { cluster, type ClusterOptions, type SimNode } from '../../src/testing/index.ts'
+
+export const TOPIC = 'room'
+
+/** A pubsub with a subscriber of `TOPIC`. */
+export interface Listening {
+  readonly node: SimNode
+  readonly pubsub: PubSub
+  readonly messages: PubSubMessage[]
+  /** The payloads, and `gap <sender>` for each such event, in the order in which they came. */
+  readonly seen: unknown[]
+}
+
+export function listen(node: SimNode, options: PubSubOptions = {}): Listening {
+  const listening: Listening = { node, pubsub: createPubSub(node.registry, options), messages: [], seen: [] }
+  listening.pubsub.on('gap', (gap) => listening.seen.push(`gap ${gap.node}`))
+  if (options.publishOnly !== true)
+    listening.pubsub.subscribe(TOPIC, (message) => {
+      listening.messages.push(message)
+      listening.seen.push(message.payload)
+    })
+  return listening
+}
+
+type Several<Item> = [Item, Item, Item, ...Item[]]
+
+/** A cluster whose nodes are all ready members. */
+export async function members(count: number, options: ClusterOptions, pubsub: PubSubOptions = {}) {
+  const all = (await cluster(count, options)).map((node) => listen(node, pubsub))
+  await options.net.settle(Promise.all(all.map((each) => each.pubsub.whenReady())))
+  return all as Several<Listening>
+}
+
+export const numbers = (count: number, first = 0): number[] =>
+  Array.from({ length: count }, (_, i) => first + i)
+
+export function publishAll({ pubsub }: Listening, payloads: readonly number[]): void {
+  for (const payload of payloads) pubsub.publish(TOPIC, payload)
+}

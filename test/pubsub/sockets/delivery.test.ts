@@ -1,0 +1,25 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { createRegistry } from '../../../src/index.ts'
+import { createPubSub } from '../../../src/pubsub/index.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
+import { numbers, TOPIC } from '../members.ts'
+
+async function start(join: readonly string[] = []) {
+  const registry = await createRegistry({ cluster: CLUSTER, secret: 'the secret of this test', join })
+  onTestFinished(() => registry.close())
+  const pubsub = createPubSub(registry)
+  const seen: unknown[] = []
+  pubsub.on('gap', () => seen.push('gap')).subscribe(TOPIC, ({ payload }) => seen.push(payload))
+  return { registry, pubsub, seen }
+}
+
+test('a node that publishes a burst and closes at once delivers all of it', async () => {
+  const a = await start()
+  const b = await start(a.registry.addresses)
+  await Promise.all([a.pubsub.whenReady(), b.pubsub.whenReady()])
+  const brief = await start(a.registry.addresses)
+  const payloads = [...numbers(20_000), 'ü'.repeat(2_000_000), 'the last one']
+  for (const payload of payloads) brief.pubsub.publish(TOPIC, payload)
+  await brief.registry.close()
+  for (const { seen } of [a, b, brief]) expect(seen).toEqual(payloads)
+}, 30_000)
