@@ -28,6 +28,22 @@ test('a timer fires once, by fake time or after the fakes, unless it is cleared'
   expect(fired).toEqual(['hurried', 'left'])
 })
 
+test('a cleared timer leaves neither a fake nor a spare', () => {
+  const countReal = () => process.getActiveResourcesInfo().filter((name) => name === 'Timeout').length
+  const before = countReal()
+  vi.useFakeTimers()
+  clearTimeout(setTimeout(vi.fn(), 60_000))
+  expect([vi.getTimerCount(), countReal()]).toEqual([0, before])
+})
+
+test('the clock ignores the system time', () => {
+  const before = performance.now()
+  vi.useFakeTimers({ toFake: ['Date'] })
+  performance.now()
+  vi.setSystemTime(Date.now() + 3_600_000)
+  expect(performance.now() - before).toBeLessThan(3_600_000)
+})
+
 test('periodic work stays out of the fake timers', async () => {
   const next = new Promise<NodeJS.Timeout>((resolve) =>
     setTimeout(() => resolve(setTimeout(vi.fn(), 1_000)), 1),
@@ -53,10 +69,13 @@ describe('with the mocks of node:test', () => {
   afterEach(() => mock.timers.reset())
 
   test('the clock follows a mocked Date', () => {
-    mock.timers.enable()
+    const real = performance.now()
+    mock.timers.enable({ now: Date.now() })
     const before = performance.now()
+    setTimeout(vi.fn(), 10)
     mock.timers.tick(60_000)
     expect(performance.now() - before).toBeCloseTo(60_000)
+    expect(before - real).toBeLessThan(60_000)
   })
 
   test('the clock follows the timers if Date is real', () => {
