@@ -7,7 +7,7 @@ import { fromLibp2p } from '../../src/transports/libp2p/index.ts'
 import type { NodeLike } from '../../src/transports/libp2p/stack/libp2p-node.ts'
 import { resolveMeshOptions, resolveNodeOptions } from '../../src/transports/libp2p/options.ts'
 import { ownOrigin, ownParts } from '../../src/transports/libp2p/origin/own-origin.ts'
-import { checkStack } from '../../src/transports/libp2p/stack/stack-check.ts'
+import { checkStack, type CheckedStack } from '../../src/transports/libp2p/stack/stack-check.ts'
 import { Libp2pTransport } from '../../src/transports/libp2p/transport.ts'
 import { ANY_PORT, createLibp2p3Node, type Setup } from '../processes/node.ts'
 
@@ -19,7 +19,7 @@ export interface OpenNode {
 }
 
 /**
- * Opens a node as users do, with the default libp2p node or one of version 3. Only the connection gater and the
+ * Opens a node as users do, with the default libp2p node or one for `fromLibp2p`. Only the connection gater and the
  * keep-alive pings are special.
  *
  * @param cut - ids of peers that are on the other side of a split
@@ -31,7 +31,7 @@ export async function openNode(
   tap: (transport: Transport) => void,
 ): Promise<OpenNode> {
   const { name, tracker } = setup
-  const { libp2p, transport } = await (setup.line === 2 ? onLine2(setup, cut) : onLine3(setup, cut))
+  const { libp2p, transport } = await (setup.line === 2 ? ownNode(setup, cut) : borrowedNode(setup, cut))
   tap(transport)
   // The log keeps a timer for each warning for over ten minutes, which would look like a leak.
   return { registry: await createRegistry({ name, logger: false, ...tracker, transport }), transport, libp2p }
@@ -39,28 +39,33 @@ export async function openNode(
 
 type Parts = Omit<OpenNode, 'registry'>
 
-async function onLine2(setup: Setup, cut: ReadonlySet<string>): Promise<Parts> {
+async function ownNode(setup: Setup, cut: ReadonlySet<string>): Promise<Parts> {
   const { listen = ANY_PORT, join = [], identityFile } = setup
   const options = { ...setup.mesh, join, listen, ...(identityFile === undefined ? {} : { identityFile }) }
   const mesh = resolveMeshOptions(options)
   const nodeOptions = resolveNodeOptions(options)
   const parts = ownParts(nodeOptions)
+  const settings = await defaultNodeSettings(nodeOptions, mesh, parts)
   const libp2p = await createLibp2p({
-    ...(await defaultNodeSettings(nodeOptions, mesh, parts)),
+    ...settings,
     connectionGater: {
       denyDialMultiaddr: () => false,
       denyInboundEncryptedConnection: (peer) => cut.has(peer.toString()),
       denyOutboundEncryptedConnection: (peer) => cut.has(peer.toString()),
     },
   })
-  const stack = checkStack(libp2p, 'pubsub')
+  const stack = {
+    node: libp2p,
+    ...libp2p.services,
+    privateKey: settings.privateKey,
+  } as unknown as CheckedStack
   return {
     libp2p: stack.node,
     transport: new Libp2pTransport(ownOrigin(stack, mesh, parts), mesh),
   }
 }
 
-async function onLine3(setup: Setup, cut: ReadonlySet<string>): Promise<Parts> {
+async function borrowedNode(setup: Setup, cut: ReadonlySet<string>): Promise<Parts> {
   const { listen = ANY_PORT, join = [], identityFile, mesh } = setup
   const libp2p = await createLibp2p3Node({
     listen,
