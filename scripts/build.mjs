@@ -1,8 +1,8 @@
 // Builds `dist`. Plain JavaScript, because npm runs it when a user installs from a git URL.
 //
-// - `dist/*.js`: ES modules. libp2p and its packages are inlined: Node needs three times the CPU to find and load their
-//   many small files. The other dependencies stay outside. `package.json` pins each inlined dependency.
-// - `dist/cjs`: for loaders that cannot `require` an ES module, such as Jest. It inlines all that has no CommonJS.
+// - `dist/*.js`: ES modules. They inline every package but undici and the optional ones: Node needs three times the CPU to
+//   find and load many small files. So the inlined packages are development dependencies.
+// - `dist/cjs`: the same for loaders that cannot `require` an ES module, such as Jest.
 // - One set of types, in `dist/cjs`. So a project with both kinds of module sees each class once.
 import { execFileSync } from 'node:child_process'
 import { appendFile, copyFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
@@ -30,7 +30,7 @@ const entries = Object.values(exports).flatMap((each) =>
   each.import ? [[nameOf(each.import.default), each.types.replace(/^\.\/dist\/cjs\/|\.d\.ts$/g, '')]] : [],
 )
 const inputOf = (pairs) => Object.fromEntries(pairs.map(([name, source]) => [name, `src/${source}.ts`]))
-const partOf = (names) => (id) => names.some((name) => id === name || id.startsWith(`${name}/`))
+const external = (id) => [...Object.keys(dependencies), ...FOR_BROWSERS].includes(id.split('/')[0])
 const { resolve: locate } = createRequire(import.meta.url)
 
 /** See `src/optional-packages/README.md`. In an ES module, a `require` must stay in a file of its own. */
@@ -45,7 +45,7 @@ const optionalPackages = (format) => ({
   },
 })
 
-const shared = { platform: 'node', transform: { target: 'node26' } }
+const shared = { platform: 'node', external, transform: { target: 'node26' } }
 const comments = { legal: true, annotation: true, jsdoc: false }
 
 /** The inlined packages, in the format CycloneDX. */
@@ -80,12 +80,38 @@ async function buildWithLicences({ plugins, ...options }) {
   )
 }
 
+/**
+ * Names the chunk of each module that `rollcall` imports. By default, the bundler makes one for each set of entry points that share a
+ * module, and to load those 45 files takes a tenth of the CPU of a start. Browsers and the command get only their own part.
+ */
+function chunkOfCore() {
+  const reach = new Map()
+  return (id, graph) => {
+    const isImportedBy = (entry) =>
+      reach
+        .getOrInsertComputed(entry, () => {
+          const modules = new Set([resolve(entry)])
+          for (const each of modules)
+            graph.getModuleInfo(each)?.importedIds.forEach((next) => modules.add(next))
+          return modules
+        })
+        .has(id)
+    if (!isImportedBy('src/index.ts') || isImportedBy('src/presence/browser/index.ts')) return null
+    return isImportedBy('src/cli/main.ts') ? 'base' : 'core'
+  }
+}
+
 async function buildModules() {
   await buildWithLicences({
     input: inputOf([...entries, [nameOf(bin.rollcall), nameOf(bin.rollcall)]]),
-    external: partOf([...Object.keys(dependencies), ...FOR_BROWSERS]),
     plugins: [pagePlugin, optionalPackages('esm')],
-    output: { dir: 'dist', format: 'esm', chunkFileNames: 'chunks/[name]-[hash].js', comments },
+    output: {
+      dir: 'dist',
+      format: 'esm',
+      chunkFileNames: 'chunks/[name]-[hash].js',
+      comments,
+      codeSplitting: { groups: [{ name: chunkOfCore(), debugName: 'core' }] },
+    },
   })
   await mkdir('dist/optional-packages')
   for (const name of [...Object.values(OPTIONAL), 'undici'])
@@ -95,8 +121,6 @@ async function buildModules() {
 async function buildCommonJs() {
   await buildWithLicences({
     input: inputOf(entries),
-    // These have CommonJS of their own.
-    external: partOf(['@bufbuild/protobuf', 'semver', 'undici', ...FOR_BROWSERS]),
     plugins: [pagePlugin, optionalPackages('cjs')],
     output: {
       dir: 'dist/cjs',
