@@ -134,6 +134,7 @@ module.exports = {
       '^src/tracker/(arguments|local-node|ports|pubsub-port|tracker|types|log/repeated-warnings|membership/node-entry|monitors/(follow|monitor|monitor-of))\\.ts$',
       '^src/optional-packages/',
       '^src/transports/shared/link-window\\.ts$',
+      '^(node:)?util/types$',
     ]),
     only('optional-packages', [
       '^node_modules/(@grpc/grpc-js|@opentelemetry/api|prom-client|socket\\.io-adapter|undici)/',

@@ -12,7 +12,7 @@ export function apiReport(): string {
   const lines = Object.entries(exports).flatMap(([path, files]) => {
     if (typeof files === 'string') return []
     const from = `from '../../${files.types.replace(/\.d\.ts$/, '.js')}'`
-    const name = path === '.' ? 'rollcall' : `rollcall_${path.slice(2).replace('/', '_')}`
+    const name = path === '.' ? 'rollcall' : `rollcall_${path.slice(2).replaceAll(/\W/g, '_')}`
     return `import * as ${name} ${from}\nexport { ${name} }\n`
   })
   const folder = mkdtempSync(resolve('dist', 'api-'))

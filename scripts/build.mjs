@@ -17,6 +17,7 @@ const OPTIONAL = {
   '@grpc/grpc-js': 'grpc',
   '@opentelemetry/api': 'opentelemetry',
   'prom-client': 'prom-client',
+  'socket.io-adapter': 'socket-io-adapter',
 }
 
 /** The optional packages of `rollcall/presence/browser`. The user's bundler finds them. */

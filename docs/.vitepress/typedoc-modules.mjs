@@ -7,6 +7,7 @@ const NAMES = {
   presence: 'rollcall/presence',
   'presence/postgres': 'rollcall/presence/postgres',
   'presence/browser': 'rollcall/presence/browser',
+  'pubsub/socket-io': 'rollcall/socket.io',
   'calls/http': 'rollcall/fetch',
   'calls/grpc': 'rollcall/grpc',
   'calls/proxy': 'rollcall/proxy',

@@ -1,0 +1,3 @@
+import type { Attempt } from './load-package.ts' with { 'resolution-mode': 'import' }
+
+export function attempt(): Attempt

@@ -1,0 +1,47 @@
+import type { Adapter } from 'socket.io-adapter'
+import { checkOptions } from '../../base/validation.ts'
+import type { Tracker } from '../../tracker/tracker.ts'
+import { createPubSub, type PubSub } from '../pubsub.ts'
+import { NamespaceAdapter, type Namespace } from './adapter.ts'
+import { Servers } from './servers.ts'
+
+export interface AdapterOptions {
+  /** The servers whose adapters have the same name work together. It is the name of their pubsub. Default: `socket.io`. */
+  readonly name?: string | undefined
+}
+
+/** Pass it to `io.adapter`, or as the option `adapter` of the server. */
+export interface SocketIoAdapter {
+  (namespace: { readonly name: string; readonly server: unknown }): Adapter
+  /** It carries the messages, and closes with its node. Await its `whenReady` before the server listens. */
+  readonly pubsub: Pick<PubSub, 'whenReady' | 'flush' | 'on' | 'off'>
+}
+
+/** A node answers each request once, so its adapters of one name share their state. */
+const known = new WeakMap<object, Map<string, Servers>>()
+
+/**
+ * Returns an adapter for one server of Socket.IO. Values travel as JSON, with binary data at any depth.
+ *
+ * Acknowledgements, `fetchSockets` and `serverSideEmit` stop waiting for a server when it goes down, and succeed without it and
+ * its clients. An `emit` throws `ROLLCALL_LIMIT_EXCEEDED` if its packet is too large for the pubsub, and then reaches nobody.
+ * Connection state recovery is not supported, because nothing is stored.
+ *
+ * Throws as `createPubSub`.
+ */
+export function createAdapter(
+  node: Tracker | { readonly tracker: Tracker },
+  options: AdapterOptions = {},
+): SocketIoAdapter {
+  checkOptions(options, ['name'])
+  const { name = 'socket.io' } = options
+  const pubsub: Servers['pubsub'] = createPubSub(node, { name })
+  const byName = known.getOrInsert('tracker' in node ? node.tracker : node, new Map())
+  const servers = byName.getOrInsertComputed(name, () => new Servers(pubsub))
+  if (servers.pubsub !== pubsub) void pubsub.close()
+  // No arrow function, because Socket.IO calls it with `new`.
+  function create(namespace: Namespace): Adapter {
+    return new NamespaceAdapter(namespace, servers)
+  }
+  return Object.assign(create, { pubsub: servers.pubsub })
+}

@@ -1,0 +1,129 @@
+import type { ClusterMessage } from 'socket.io-adapter'
+import { RollcallError } from '../../base/errors.ts'
+import { clearTimeout, setTimeout } from '../../base/timers.ts'
+import type { PubSub } from '../pubsub.ts'
+import { decode, encode } from './encoding.ts'
+
+// Every server answers every request, also for a namespace that it does not have. So the members of the pubsub are the list of
+// servers, and no namespace needs heartbeats. The whole answer of a server is a count, and then so many values.
+
+type Answer = { readonly count: number } | { readonly value: unknown } | { readonly failure: string }
+
+interface Request {
+  /** The number of values that each server still owes. Infinity until its count has come. */
+  readonly owed: Map<string, number>
+  readonly take: (value: unknown) => void
+  readonly end: (error?: Error) => void
+}
+
+export interface Receiver {
+  /** The server of Socket.IO. */
+  readonly server: unknown
+  receive(message: ClusterMessage): void
+}
+
+/** A message of the cluster adapter. The receiver sets `uid` to the node that has sent it. */
+export interface Message {
+  readonly nsp: string
+  readonly type: number
+  readonly data?: object
+}
+
+/** The default of all adapters of Socket.IO. */
+const TIMEOUT_MS = 5_000
+
+/** The other servers, as all namespaces of this one see them. */
+export class Servers {
+  readonly pubsub: PubSub<{ message: Buffer; answer: Buffer }>
+  readonly namespaces = new Map<string, Receiver>()
+  readonly #requests = new Map<string, Request>()
+  #nextId = 0
+
+  constructor(pubsub: Servers['pubsub']) {
+    this.pubsub = pubsub
+    pubsub.subscribe('message', ({ payload, node }) => {
+      if (node !== pubsub.id) this.#receive(Object.assign(decode(payload) as ClusterMessage, { uid: node }))
+    })
+    pubsub.subscribe('answer', ({ payload, node }) =>
+      this.#takeAnswer(node, ...(decode(payload) as [string, Answer])),
+    )
+    pubsub.watchMembers(() => this.#forgetAbsent())
+    pubsub.on('close', () => this.#forgetAbsent())
+  }
+
+  get others(): readonly string[] {
+    return this.pubsub.closed ? [] : this.pubsub.members
+  }
+
+  /** Throws if the message is too large. A node that has stopped is alone, because handlers of `disconnect` may still emit. */
+  tell(message: Message): void {
+    if (!this.pubsub.closed) this.pubsub.publish('message', encode(message))
+  }
+
+  /** Throws as `tell`. Resolves when each server has answered or is gone. */
+  ask(message: Message, take: Request['take'], timeoutMs = TIMEOUT_MS): Promise<void> {
+    // The time keeps apart the ids of a node that restarts with the same identity.
+    const requestId = `${Date.now()}-${this.#nextId++}`
+    const owed = new Map(this.others.map((node) => [node, Infinity]))
+    this.tell({ ...message, data: { ...message.data, requestId } })
+    if (owed.size === 0) return Promise.resolve()
+    return new Promise((resolve, reject) => {
+      const end = (error?: Error): void => {
+        clearTimeout(timer)
+        this.#requests.delete(requestId)
+        if (error === undefined) resolve()
+        else reject(error)
+      }
+      const timer = setTimeout(() => {
+        const text = `timeout reached: no answer within ${timeoutMs} ms from ${[...owed.keys()].join(', ')}`
+        end(new RollcallError('ROLLCALL_CALL_TIMEOUT', text))
+      }, timeoutMs)
+      this.#requests.set(requestId, { owed, take, end })
+    })
+  }
+
+  /** Returns the bytes that were sent. If the answer cannot be sent, the server that has asked gets the reason. */
+  answer(to: string, requestId: string, answer: Answer): number {
+    if (this.pubsub.closed) return 0
+    try {
+      const bytes = encode([requestId, answer])
+      this.pubsub.publish('answer', bytes, { to })
+      return bytes.length
+    } catch (error) {
+      if ('failure' in answer) throw error
+      return this.answer(to, requestId, { failure: String(error) })
+    }
+  }
+
+  #receive(message: ClusterMessage): void {
+    const namespace = this.namespaces.get(message.nsp)
+    const { requestId } = (message as Message).data as { requestId?: string }
+    if (namespace !== undefined) namespace.receive(message)
+    else if (requestId !== undefined) this.answer(message.uid, requestId, { count: 0 })
+  }
+
+  #takeAnswer(node: string, requestId: string, answer: Answer): void {
+    const request = this.#requests.get(requestId)
+    const owed = request?.owed.get(node)
+    if (request === undefined || owed === undefined) return
+    if ('failure' in answer) {
+      request.end(
+        new RollcallError('ROLLCALL_CALL_FAILED', `${node} cannot send its answer: ${answer.failure}`),
+      )
+      return
+    }
+    if (!('count' in answer)) request.take(answer.value)
+    const left = 'count' in answer ? answer.count : owed - 1
+    if (left > 0) request.owed.set(node, left)
+    else request.owed.delete(node)
+    if (request.owed.size === 0) request.end()
+  }
+
+  #forgetAbsent(): void {
+    const present = new Set(this.others)
+    for (const { owed, end } of this.#requests.values()) {
+      for (const node of owed.keys()) if (!present.has(node)) owed.delete(node)
+      if (owed.size === 0) end()
+    }
+  }
+}

@@ -1,0 +1,43 @@
+import { Server } from 'socket.io'
+import { expect, test } from 'vitest'
+import type { RollcallError } from '../../../src/index.ts'
+import { createAdapter } from '../../../src/pubsub/socket-io/index.ts'
+import { cluster, simulate } from '../../../src/testing/index.ts'
+import { effort } from '../../support/effort.ts'
+import { heapGrowth } from '../../support/heap-used.ts'
+
+const BATCH = 1_000
+const BATCHES = effort(100, 10)
+const LIMIT = 300_000
+
+test('nothing stays of requests that have succeeded, failed or timed out, or of closed namespaces', () =>
+  simulate({ seed: 1, record: [] }, async (net) => {
+    const adapters = (await cluster(2, { net })).map(({ tracker }) => createAdapter(tracker))
+    const [asking, answering] = adapters.map((adapter) => new Server({ adapter }))
+    answering.on('ask', (isValid, ack: (value: unknown) => void) => ack(isValid ? Buffer.of(1) : 1n))
+    await net.run(5_000)
+    let names = 0
+    const repeat = (request: () => unknown) => Promise.allSettled(Array.from({ length: BATCH }, request))
+    async function work() {
+      for (let batch = 0; batch < BATCHES; batch++) {
+        const late = repeat(() => asking.timeout(1).fetchSockets())
+        const results = Promise.all([
+          late,
+          repeat(() => asking.serverSideEmitWithAck('ask', false)),
+          repeat(() => asking.serverSideEmitWithAck('ask', true)),
+          repeat(() => asking.timeout(60_000).emitWithAck('ask')),
+          repeat(() => adapters[0]({ name: `/${names++}`, server: asking }).close()),
+        ])
+        await late
+        await net.run(1_000)
+        const outcomes = (await results).map((all) => [
+          ...new Set(
+            all.map((each) => (each.status === 'rejected' ? (each.reason as RollcallError).code : 'ok')),
+          ),
+        ])
+        expect(outcomes.flat()).toEqual(['ROLLCALL_CALL_TIMEOUT', 'ROLLCALL_CALL_FAILED', 'ok', 'ok', 'ok'])
+      }
+    }
+    await work()
+    expect(await heapGrowth(LIMIT, work)).toBeLessThan(LIMIT)
+  }))
