@@ -1,4 +1,5 @@
-// Builds `dist`. Plain JavaScript, because npm runs it when a user installs from a git URL.
+// Builds `dist`. Plain JavaScript, because npm runs it when a user installs from a git URL. It does so through the script
+// `dependencies`, because npm 12 warns of each installed tarball that has a script `prepare`.
 //
 // - `dist/*.js`: ES modules. They inline every package but undici and the optional ones: Node needs three times the CPU to
 //   find and load many small files. So the inlined packages are development dependencies.

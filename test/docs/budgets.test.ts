@@ -73,7 +73,7 @@ const BUDGETS: Readonly<Record<string, number>> = {
   'docs/decisions/0009-few-connections.md': 800,
   'docs/decisions/0010-proxy-on-undici.md': 200,
   'docs/decisions/0011-page-on-preact.md': 350,
-  'docs/decisions/0012-inlined-libp2p-2.md': 350,
+  'docs/decisions/0012-inlined-libp2p.md': 350,
   'docs/decisions/0013-ages.md': 400,
   'docs/decisions/index.md': 200,
 }

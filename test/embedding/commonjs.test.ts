@@ -37,7 +37,9 @@ test('the recipe for NestJS compiles as CommonJS, and stops without a lost call'
 test('a client of the CommonJS copy calls a handler of the ES module, and the other way round', async () => {
   const machine = await startMachine({
     'copies.mjs': `import { createRequire } from 'node:module'
-      const loaders = [(name) => import(name), createRequire(process.cwd() + '/')]
+      const require = createRequire(process.cwd() + '/')
+      const cjs = require.resolve('rollcall/package.json').replace('package.json', 'dist/cjs')
+      const loaders = [(name) => import(name), (name) => require(name.replace('rollcall', cjs))]
       for (const [ofTest, ofClient] of [loaders, loaders.toReversed()]) {
         const { cluster, serveInMemory, simulate } = await ofTest('rollcall/testing')
         const { createClient } = await ofClient('rollcall/service')
@@ -50,6 +52,6 @@ test('a client of the CommonJS copy calls a handler of the ES module, and the ot
         })
       }`,
   })
-  const printed = await machine.run('timeout 120 node --no-experimental-require-module copies.mjs')
+  const printed = await machine.run('timeout 120 node copies.mjs')
   expect(printed.trim().split('\n')).toEqual(['false', 'paid', 'false', 'paid'])
 })

@@ -1,11 +1,11 @@
 import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { beforeAll, expect, test } from 'vitest'
-import { emptyFolder, projectWith, shell, writeFiles } from './project.ts'
+import { CJS, emptyFolder, projectWith, shell, writeFiles } from './project.ts'
 
-const { exports, dependencies } = JSON.parse(await readFile('package.json', 'utf8')) as {
+const { exports, devDependencies } = JSON.parse(await readFile('package.json', 'utf8')) as {
   exports: object
-  dependencies: Record<string, string>
+  devDependencies: Record<string, string>
 }
 const NAMES = Object.keys(exports)
   .filter((path) => path !== './package.json')
@@ -37,7 +37,8 @@ const { createClient } = require('rollcall/service')`
 
 let project = ''
 beforeAll(async () => {
-  const peers = 'prom-client@15 @opentelemetry/api@1 @grpc/grpc-js@1 partysocket@1 phoenix@1'
+  const peers =
+    'prom-client@15 @opentelemetry/api@1 @grpc/grpc-js@1 partysocket@1 phoenix@1 socket.io-adapter@2'
   project = await projectWith(`${peers} jest@30 typescript@5.9 @types/node@26 esbuild@0.28`)
 })
 
@@ -63,10 +64,10 @@ test('Jest with its default configuration loads every sub-path, and runs real an
 })
 
 test.each([
-  ['commonjs', 'ts', 'js'],
-  ['node16', 'ts', 'js'],
-  ['nodenext', 'mts', 'mjs'],
-])('TypeScript with module %s compiles and runs a program', async (module, source, output) => {
+  [7, 'commonjs', 'ts', 'js'],
+  [5, 'node16', 'ts', 'js'],
+  [7, 'nodenext', 'mts', 'mjs'],
+])('TypeScript %i with module %s compiles and runs a program', async (version, module, source, output) => {
   const imports = NAMES.map((name, at) => `import * as all${at} from '${name}'\nvoid all${at}`)
   await writeFiles(project, {
     [`${module}.${source}`]: `${imports.join('\n')}\n${IMPORTS}\n${SERVICE}
@@ -77,7 +78,8 @@ test.each([
       void (() => rollcall.createRegistry({ name: 1 }))
       void service().then(console.log)`,
   })
-  const compile = `npx tsc --strict --target es2022 --types node --module ${module} ${module}.${source}`
+  const tsc = version === 7 ? resolve('node_modules/.bin/tsc') : 'npx tsc'
+  const compile = `${tsc} --strict --target es2022 --types node --module ${module} ${module}.${source}`
   expect(await shell(project, `${compile} && node ${module}.${output}`)).toBe('200')
 })
 
@@ -95,28 +97,23 @@ test('require and import give the same classes', async () => {
 test('the CommonJS of the browser module opens a socket', async () => {
   await writeFiles(project, {
     'page.cjs': `globalThis.WebSocket = class { constructor(url) { console.log(url); process.exit() } }
-      require('rollcall/presence/browser').followPresence('ws://server', () => {})`,
+      require('${CJS}/presence/browser').followPresence('ws://server', () => {})`,
   })
-  expect(await shell(project, 'node --no-experimental-require-module page.cjs')).toBe('ws://server')
+  expect(await shell(project, 'node page.cjs')).toBe('ws://server')
 })
 
 test('the writer of last seen lets the process end, although its presence is of the other build', async () => {
   await writeFiles(project, {
     'mixed.cjs': `void (async () => {
-      const tracker = await require('rollcall').createTracker()
+      const tracker = await require('${CJS}').createTracker()
       const { recordLastSeen } = await import('rollcall/presence/postgres')
-      const presence = require('rollcall/presence').createPresence(tracker)
+      const presence = require('${CJS}/presence').createPresence(tracker)
       recordLastSeen(presence, { query() {} }, { comparePeriodMs: 3600000 })
       await tracker.close()
       console.log('closed')
     })()`,
   })
-  expect(await shell(project, 'timeout 120 node --no-experimental-require-module mixed.cjs')).toBe('closed')
-})
-
-test('a Node that cannot require an ES module runs a service', async () => {
-  await writeFiles(project, { 'old.cjs': `${REQUIRES}\n${SERVICE}\nservice().then(console.log)` })
-  expect(await shell(project, 'node --no-experimental-require-module old.cjs')).toBe('200')
+  expect(await shell(project, 'timeout 120 node mixed.cjs')).toBe('closed')
 })
 
 test.each([
@@ -146,22 +143,10 @@ test.each(['dist', 'dist/cjs'])('%s has the licence of what it inlines', async (
     join(project, 'node_modules/rollcall', folder, 'THIRD-PARTY-LICENSES.txt'),
     'utf8',
   )
-  expect(text).toContain('Name: @chainsafe/libp2p-noise\n')
+  expect(text).toContain('Name: @libp2p/noise\n')
   // The file has the text of Apache-2.0 once, for all packages that have none of their own.
   const bare = text.split('\n---\n\nName: ').filter((each) => !each.includes('License Text'))
   expect(bare.filter((each) => !/^License: Apache-2\.0(?: OR MIT)?$/m.test(each))).toEqual([])
-})
-
-test.each(['dist', 'dist/cjs'])('%s inlines libp2p at the versions that an audit reports', async (folder) => {
-  const text = await readFile(
-    join(project, 'node_modules/rollcall', folder, 'THIRD-PARTY-LICENSES.txt'),
-    'utf8',
-  )
-  const pinned = Object.entries(dependencies).filter(([, version]) => !version.startsWith('^'))
-  expect(pinned.map(([name]) => name)).toEqual(
-    expect.arrayContaining(['libp2p', '@chainsafe/libp2p-gossipsub', '@libp2p/tcp', 'uint8arrays']),
-  )
-  for (const [name, version] of pinned) expect(text).toContain(`Name: ${name}\nVersion: ${version}\n`)
 })
 
 test.each(['dist', 'dist/cjs'])(
@@ -173,8 +158,7 @@ test.each(['dist', 'dist/cjs'])(
     expect(components.map(({ purl }) => decodeURIComponent(purl)).sort()).toEqual(
       Array.from(inlined, ([, name, version]) => `pkg:npm/${name}@${version}`).sort(),
     )
-    expect(components).toContainEqual(
-      expect.objectContaining({ name: 'libp2p', version: dependencies['libp2p'] }),
-    )
+    for (const name of ['libp2p', '@chainsafe/libp2p-gossipsub', '@libp2p/tcp', 'uint8arrays', 'semver'])
+      expect(components).toContainEqual(expect.objectContaining({ name, version: devDependencies[name] }))
   },
 )

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { build } from 'esbuild'
 import { beforeAll, expect, test } from 'vitest'
-import { emptyFolder, projectWith, shell, writeFiles } from './project.ts'
+import { CJS, emptyFolder, projectWith, shell, writeFiles } from './project.ts'
 
 let project = ''
 beforeAll(async () => {
@@ -15,27 +15,28 @@ const failureOf = (load: string, flags = ''): Promise<string> =>
 
 test.each([
   ['metrics', 'prom-client@15'],
+  ['socket.io', 'socket.io-adapter@2'],
   ['grpc', '@grpc/grpc-js@1'],
   ['opentelemetry', '@opentelemetry/api@1'],
 ])('rollcall/%s says that it needs %s', async (path, peer) => {
   const message = new RegExp(`^ROLLCALL_PACKAGE_ABSENT .*with -g if it is global.*npm install ${peer}$`)
   expect(await failureOf(`import('rollcall/${path}')`)).toMatch(message)
-  expect(await failureOf(`require('rollcall/${path}')`, '--no-experimental-require-module')).toMatch(message)
+  expect(await failureOf(`require('${CJS}/${path}')`)).toMatch(message)
 })
 
 test.each([
-  ['import', ''],
-  ['require', '--no-experimental-require-module'],
-])('with %s, only a client loads undici', async (load, flags) => {
+  ['import', 'rollcall'],
+  ['require', CJS],
+])('with %s, only a client loads undici', async (load, root) => {
   const script = `(async () => {
     const isLoaded = () => Object.keys(require.cache).some((file) => file.includes('node_modules/undici/'))
-    const { createClient, serve, startRegistry } = await ${load}('rollcall/service')
+    const { createClient, serve, startRegistry } = await ${load}('${root}/service')
     const [registry, billing] = [await startRegistry(), { name: 'Billing', version: '1.0.0' }]
     await serve(registry, billing, (_, response) => response.end('paid'))
     console.log(isLoaded(), await (await createClient(registry, billing)('/')).text(), isLoaded())
     await registry.close()
   })()`
-  expect(await shell(project, `node ${flags} -e "$script"`, { script })).toBe('false paid true')
+  expect(await shell(project, 'node -e "$script"', { script })).toBe('false paid true')
 })
 
 test.each([

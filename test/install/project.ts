@@ -4,6 +4,9 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 
+/** The CommonJS build, from a project. Node itself takes the ES modules also for `require`. */
+export const CJS = './node_modules/rollcall/dist/cjs'
+
 const folders: string[] = []
 export const removeFolders = () =>
   Promise.all(folders.map((folder) => rm(folder, { recursive: true, force: true })))

@@ -10,24 +10,47 @@ import { emptyFolder, pack, projectWith, shell, USER_ENV, writeFiles } from './p
 const readme = readPage('README.md')
 const blocks = [readme, readPage('docs/getting-started.md')].flatMap(snippetsOf).map(({ code }) => code)
 
-/** The lines of the first block that installs in this way, without those that set the path. */
+/** The lines of the first block that has this text, without those that set the path. */
 const commandsWith = (text: string): string =>
   blocks.find((code) => code.includes(text))!.replaceAll(/^(?:checkout|tarball)=.*\n/gm, '')
 
-test.each([
-  ['npm', 'a git URL', 'npm install "git+file'],
-  ['npm', 'a tarball', 'npm install "$tarball'],
-  ['pnpm', 'a git URL', 'pnpm add "$url'],
-  ['pnpm', 'a tarball', 'pnpm add "$tarball'],
-])('%s installs from %s, and the first sample runs', async (manager, _source, line) => {
+/** A search path in which `npm` or `pnpm` is this package manager. */
+async function pathWith(manager: string): Promise<string> {
   const folder = await emptyFolder()
-  const PATH = `${join(folder, 'bin')}:${USER_ENV.PATH}`
-  const env = { PATH, checkout: resolve('.'), tarball: await pack() }
-  await writeFiles(folder, {
-    'bin/pnpm': `#!/bin/sh\nexec node '${resolve('node_modules/pnpm/bin/pnpm.mjs')}' "$@"\n`,
-  })
-  await shell(folder, `chmod +x bin/pnpm\n${commandsWith(line)}`, env)
-  const command = manager === 'npm' ? 'npx --no -- rollcall' : 'pnpm exec rollcall'
+  const script = `#!/bin/sh\nexec node '${resolve('node_modules/pnpm/bin/pnpm.mjs')}' "$@"\n`
+  if (manager === 'pnpm') await writeFiles(folder, { 'node_modules/.bin/pnpm': script })
+  await shell(
+    folder,
+    manager === 'pnpm' ? 'chmod +x node_modules/.bin/pnpm' : `npm install --no-audit --prefix . ${manager}`,
+  )
+  return `${join(folder, 'node_modules/.bin')}:${USER_ENV.PATH}`
+}
+
+const NO_SCRIPTS = { npm_config_ignore_scripts: 'true', pnpm_config_ignore_scripts: 'true' }
+
+test('npm 12 sets up a clone without a warning, and packs it also where scripts are blocked', async () => {
+  const [folder, PATH] = [await emptyFolder(), await pathWith('npm@12')]
+  await shell(folder, 'git clone --quiet "$checkout" .', { checkout: resolve('.') })
+  expect(await shell(folder, 'npm ci --no-audit 2>&1 && npm run demo 2>&1', { PATH })).not.toMatch(/npm warn/)
+  // The install has run already.
+  const packing = commandsWith('npm pack').replace('npm ci', 'rm -r dist')
+  await shell(folder, packing, { PATH, ...NO_SCRIPTS })
+  expect(await shell(folder, 'tar -tf rollcall-*.tgz')).toContain('package/dist/index.js\n')
+})
+
+test.each([
+  ['npm@11', 'a tarball', 'npm install "$tarball', {}],
+  ['npm@12', 'a tarball', 'npm install "$tarball', {}],
+  ['npm@12', 'a tarball without scripts', 'npm install "$tarball', NO_SCRIPTS],
+  ['npm@12', 'a git URL', '"git+file://$checkout"', {}],
+  ['pnpm', 'a tarball', 'pnpm add "$tarball', NO_SCRIPTS],
+  ['pnpm', 'a git URL', 'pnpm add "$url', {}],
+])('%s installs from %s, and the first sample runs', async (manager, _source, line, settings) => {
+  const [folder, PATH] = [await emptyFolder(), await pathWith(manager)]
+  const env = { PATH, checkout: resolve('.'), tarball: await pack(), ...settings }
+  expect(await shell(folder, `exec 2>&1\n${commandsWith(line)}`, env)).not.toMatch(/npm warn install-scripts/)
+  if (manager !== 'pnpm') expect(await shell(folder, 'ls node_modules')).toBe('rollcall\nundici')
+  const command = manager === 'pnpm' ? 'pnpm exec rollcall' : 'npx --no -- rollcall'
   expect(await shell(folder, `${command} --help`, env)).toContain('rollcall')
 
   const port = String(await freePort())

@@ -11,9 +11,6 @@ test('nodes report the version of the package', () => {
   expect(LIBRARY_VERSION).toBe(version)
 })
 
-test('only the packages of libp2p are pinned, so that users get the fixes of the others', () => {
-  const pinned = Object.keys(dependencies).filter((name) => !dependencies[name]!.startsWith('^'))
-  expect(pinned).toEqual(
-    Object.keys(dependencies).filter((name) => /libp2p|multiformats|uint8array/.test(name)),
-  )
+test('no dependency is pinned, so that users get their fixes', () => {
+  expect(Object.values(dependencies).filter((range) => !range.startsWith('^'))).toEqual([])
 })
