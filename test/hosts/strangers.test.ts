@@ -14,7 +14,6 @@ describeFaults('an unknown node at the address of a dead one', () => {
 
   /** Starts a and b, and replaces b by a node that joins nobody. */
   async function replace(common: Partial<Setup>, first: Partial<Setup> = {}): Promise<void> {
-    // libp2p 3 never connects to another node than the dialled one.
     const alone = { line: 2, join: [], ...common } as const
     if (b.isRunning) await kill(b)
     const [prepared] = await Promise.all([

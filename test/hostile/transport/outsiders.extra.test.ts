@@ -117,3 +117,17 @@ test('a member joins while a stranger at its address opens 500 connections per s
   while (joinsMs.length < 3) joinsMs.push(await timeToJoin(victim.addresses))
   expect(Math.max(...joinsMs), `joined after ${joinsMs.join(', ')} ms`).toBeLessThan(5_000 + normalMs)
 })
+
+test('a member joins after a stranger has failed 6,000 handshakes', async () => {
+  const node = await libp2pTransport({ cluster: CLUSTER, secret, maxHandshakesPerSecond: 10_000 })
+  cleanups.push(() => node.stop())
+  await node.start(new Recorder())
+  const { host, port } = endpointOf(node.addresses()[0]!)!
+  for (let count = 0; count < 6_000; count++) {
+    const socket = connect({ host, port }).on('error', () => undefined)
+    await new Promise((resolve) =>
+      socket.on('close', resolve).once('data', () => socket.end(Buffer.alloc(61, 200))),
+    )
+  }
+  expect(await timeToJoin(node.addresses())).toBeLessThan(5_000)
+})

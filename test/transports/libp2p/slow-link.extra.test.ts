@@ -5,7 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Monitor } from '../../../src/index.ts'
 import { portOf, startRegistry } from './dialling/started-registries.ts'
-import { until } from './harness.ts'
+import { endpointOf } from '../../../src/transports/libp2p/addresses.ts'
+import { createV2, Recorder, until } from './harness.ts'
 import { internalsOf } from '../../../src/tracker/internals.ts'
 
 const PACKET_BYTES = 1_400
@@ -92,3 +93,27 @@ test('a link of 256 kbit/s holds a few seconds of gossip, and the lists agree af
   expect(heldMs).toBeLessThan(3_000)
   await vi.waitFor(() => expect(b.tracker.list('room')[0]?.meta).toMatchObject({ round: 99 }), 30_000)
 }, 60_000)
+
+test('a dial may take longer than the 6 s that libp2p allows by default', async () => {
+  const [seed, { transport, node }] = [
+    (await createV2()).transport,
+    await createV2({ dialTimeoutMs: 20_000 }),
+  ]
+  for (const each of [seed, transport]) {
+    onTestFinished(() => each.stop())
+    await each.start(new Recorder())
+  }
+  const relay = createServer((socket) => {
+    socket.on('error', () => undefined)
+    setTimeout(
+      () => socket.pipe(connect(endpointOf(seed.addresses()[0]!)!).on('error', () => undefined)).pipe(socket),
+      6_500,
+    )
+  }).listen(0, '127.0.0.1')
+  onTestFinished(() => void relay.close())
+  await once(relay, 'listening')
+  const dial = vi.spyOn(node, 'dial')
+  transport.learn(seed.id, [`/ip4/127.0.0.1/tcp/${(relay.address() as AddressInfo).port}`])
+  await until('they are neighbours', () => transport.neighbours().length === 1)
+  expect(dial).toHaveBeenCalledOnce()
+})

@@ -1,8 +1,9 @@
 import { once } from 'node:events'
 import { createServer, type AddressInfo, type Socket } from 'node:net'
-import { expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { CLUSTER } from '../../../support/cluster-name.ts'
 import { freePort } from '../../../support/free-port.ts'
-import { crash, createV2, Recorder, until } from '../harness.ts'
+import { crash, createV2, createV3, Recorder, until } from '../harness.ts'
 import { portOf, startRegistry, untilOneCluster } from './started-registries.ts'
 
 test('a crashed node causes no warning about dials, and is no longer dialled when another has its address', async () => {
@@ -59,4 +60,31 @@ test('a node that refuses is reported at the second dial, and again after it was
   expect(failuresAtReports).toEqual([1])
   transport.learn(id, [`/ip4/127.0.0.1/tcp/${port}`])
   await until('it is reported again', () => events.problems.length === 2)
+})
+
+describe.each([
+  ['the default node', createV2],
+  ['a node of the caller', createV3],
+])('%s dials a node, and another one answers', (_, create) => {
+  async function dialOther(cluster: string) {
+    const [{ transport }, other] = [await create({ cluster }), (await createV2({ cluster })).transport]
+    const [events, { id }] = [new Recorder(), (await createV2()).transport]
+    for (const each of [transport, other]) onTestFinished(() => each.stop())
+    await Promise.all([transport.start(events), other.start(new Recorder())])
+    transport.learn(id, other.addresses())
+    await until('the dialled node is reported as replaced', () => events.deaths.includes(id))
+    return { transport, other }
+  }
+
+  test('in a cluster with a name, they become neighbours', async () => {
+    const { transport, other } = await dialOther(CLUSTER)
+    await until('they are neighbours', () => transport.neighbours().includes(other.id))
+  })
+
+  test('with the default name and without a secret, they stay apart', async () => {
+    const { transport, other } = await dialOther('rollcall')
+    await until('it has dialled again', () => transport.dials!()[0]!.failures > 1)
+    expect(transport.dials!()[0]?.lastFailure).toBe(`other-identity: node ${other.id} answered`)
+    expect([transport.neighbours(), other.neighbours()]).toEqual([[], []])
+  })
 })
