@@ -72,6 +72,23 @@ caller.destroy()
 await registry.shutdown({ settleMs: 0, graceMs: 3_600_000 })
 console.log(globalThis[key] === dispatcher ? 'kept' : 'replaced')`
 
+/** Drops two bodies that never end, and makes garbage until their connections have closed. */
+const DROPPED = `import { createRegistry } from 'rollcall'
+import { createClient, serve } from 'rollcall/service'
+
+const service = { name: 'Billing', version: '1.0.0', timeoutMs: 60_000 }
+const registry = await createRegistry()
+let closed = 0
+await serve(registry, service, (_, response) => void response.on('close', () => closed++).write('a'), { host: '127.0.0.1' })
+const billing = createClient(registry, service)
+for (const init of [{}, { referrer: billing.url }]) await billing('/', init).then(() => {})
+while (closed < 2) {
+  globalThis.garbage = Array.from({ length: 100_000 }, () => ({}))
+  await new Promise((resolve) => setTimeout(resolve, 5))
+}
+console.log('closed')
+process.exit()`
+
 describe.each(RUNTIMES)('%s', (runtime) => {
   test('runs the two services of the README', async () => {
     const machine = await startMachine({ ...recipeFiles('billing.mjs'), 'orders.mjs': ORDERS })
@@ -89,6 +106,11 @@ describe.each(RUNTIMES)('%s', (runtime) => {
   test('keeps the dispatcher of an older undici, and does not wait for a caller that has left', async () => {
     const machine = await startMachine({ 'left.mjs': LEFT })
     expect(await machine.run(`timeout -s KILL 60 ${runtime} left.mjs`)).toBe('kept')
+  })
+
+  test('closes the connection of a body that nobody can read any longer', async () => {
+    const machine = await startMachine({ 'dropped.mjs': DROPPED })
+    expect(await machine.run(`timeout -s KILL 60 ${runtime} dropped.mjs`)).toBe('closed')
   })
 
   test('exchanges large entries and calls with Node, and serves the proxy, the HTTP API and the console', async () => {

@@ -50,6 +50,8 @@ export async function throughFetch(
   } finally {
     stopListening?.()
     timer?.cancel()
+    // While `ended` is pending, it can keep the result of the race. An unread body would then keep its connection.
+    reject()
   }
 }
 
