@@ -131,6 +131,7 @@ export type {
   NodeDiagnostics,
   SeedDiagnostics,
   SelfDiagnostics,
+  PubSubDiagnostics,
   SyncDiagnostics,
   SyncFailureDiagnostics,
   TrackerDiagnostics,

@@ -194,6 +194,15 @@ export const METRICS = {
     help: 'Entries from peers that are not valid services.',
     labels: [],
   },
+  pubsub_sent_total: { type: 'counter', help: 'Messages that this node published.', labels: [] },
+  pubsub_received_total: { type: 'counter', help: 'Published messages that reached this node.', labels: [] },
+  pubsub_lost_total: {
+    type: 'counter',
+    help: 'Published messages that this node knows it missed.',
+    labels: [],
+  },
+  pubsub_dropped_total: { type: 'counter', help: 'Messages given up for a slow or dead member.', labels: [] },
+  pubsub_gaps_total: { type: 'counter', help: 'Events gap of pubsubs.', labels: [] },
 } as const satisfies Record<string, MetricKind>
 
 export type MetricName = keyof typeof METRICS

@@ -75,7 +75,7 @@ export function readTrackerSamples(
   diagnostics: TrackerDiagnostics,
   counters: EventCounters,
 ) {
-  const { nodes, traffic, syncs, suspicions } = diagnostics
+  const { nodes, traffic, syncs, suspicions, pubsub } = diagnostics
   const up = nodes.filter(({ status }) => status === 'up')
   const silences = up.map(({ silentMs }) => silentMs)
   const [self, ...others] = tracker.nodes().filter(({ status }) => status === 'up')
@@ -119,6 +119,11 @@ export function readTrackerSamples(
     sync_frames_received_total: bySync(syncs, 'frames'),
     rejected_messages_total: byLabel('code', diagnostics.rejected),
     disallowed_total: single(diagnostics.disallowed),
+    pubsub_sent_total: single(pubsub.sent),
+    pubsub_received_total: single(pubsub.received),
+    pubsub_lost_total: single(pubsub.lost),
+    pubsub_dropped_total: single(pubsub.dropped),
+    pubsub_gaps_total: single(pubsub.gaps),
   } satisfies Partial<Samples>
 }
 

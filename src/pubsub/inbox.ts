@@ -122,11 +122,14 @@ export class Inbox {
   }
 
   async #readPieces({ channel, reader }: Incoming, source: Source): Promise<boolean> {
-    const { clock } = this.#owner.local
+    const { clock, pubsub } = this.#owner.local
     let toldAt = 0
     const tell = (unasked: boolean): Promise<void> => {
       toldAt = clock.now()
-      const receipt = encodePubSubMessage({ $case: 'receipt', value: { next: source.next, unasked } })
+      const receipt = encodePubSubMessage({
+        $case: 'receipt',
+        value: { next: source.next, unasked, clockMs: Math.round(toldAt) },
+      })
       // The sender may have closed its connection. What has arrived is delivered all the same.
       return channel.send(receipt).catch(() => undefined)
     }
@@ -136,6 +139,7 @@ export class Inbox {
     for (;;) {
       const step = await reader.next()
       if (step.done === true || this.#channel !== channel) return false
+      pubsub.parts.heard(this.node)
       const message = decodePubSubMessage(step.value)
       this.#patience.reset()
       if (!this.isUp) this.#patience.expect()

@@ -82,26 +82,25 @@ export class Member {
     await this.sender.flush()
   }
 
-  /** The last user waits until the other members have all messages, and then takes the name off the node. */
+  /** Waits until the other members have all messages. A user that comes meanwhile goes on with the same streams, and so in order. */
   async leave(user: User): Promise<void> {
     const board = this.#board
+    const { receiver } = this
     this.#users.delete(user)
-    const isLast = this.#users.size === 0
-    const receiver = this.#users.values().every(({ options }) => options.publishOnly)
-      ? this.receiver
-      : undefined
-    if (receiver !== undefined) {
+    const endsReceiver =
+      receiver !== undefined && this.#users.values().every(({ options }) => options.publishOnly)
+    if (endsReceiver) {
       board.remove(receiver)
       this.receiver = undefined
     }
-    if (isLast) board.members.delete(this.#name)
-    if (!isLast) await this.flush()
-    else {
-      if (this.sender.isHolding) await board.local.catchingUp.exchanged()
+    await this.flush()
+    const isLast = this.#users.size === 0 && board.members.get(this.#name) === this
+    if (isLast) {
+      board.members.delete(this.#name)
       await this.sender.finish()
       board.remove(this.sender)
     }
-    if (isLast || receiver !== undefined) board.announce()
+    if (isLast || endsReceiver) board.announce()
   }
 
   changed(): void {

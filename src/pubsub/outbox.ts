@@ -141,7 +141,7 @@ export class Outbox {
   }
 
   async #converse(channel: Channel): Promise<void> {
-    const { clock } = this.#local
+    const { clock, pubsub } = this.#local
     const queue = this.#queue
     const earlierMs = this.#earlierAt === undefined ? undefined : Math.ceil(clock.now() - this.#earlierAt)
     const hello = { ...this.#ids, first: queue.first, unsent: this.#unsent, earlierMs }
@@ -152,6 +152,7 @@ export class Outbox {
     this.#writer = writer
     for await (const bytes of channel.messages) {
       if (this.#writer !== writer) return
+      pubsub.parts.heard(this.node)
       const message = decodePubSubMessage(bytes)
       if (message?.$case === 'closed') this.giveUp('closed', false)
       if (message?.$case !== 'receipt') continue
@@ -161,7 +162,7 @@ export class Outbox {
         this.#failures = 0
         this.#patience.reset()
       }
-      if (!message.value.unasked) writer.answered()
+      if (!message.value.unasked) writer.answered(message.value.clockMs)
       if (queue.awaited > 0 || this.#onEnd !== undefined) this.#patience.expect()
     }
   }

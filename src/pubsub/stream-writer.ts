@@ -22,7 +22,7 @@ export class StreamWriter {
   readonly #channel: Channel
   readonly #queue: BatchQueue
   readonly #window: LinkWindow
-  readonly #answers = new Denque<() => void>()
+  readonly #answers = new Denque<(clockMs: number) => void>()
   /** The records that are being sent in pieces, and the number of the first one. */
   #rest: Buffer = NOTHING
   #first = 0
@@ -35,7 +35,7 @@ export class StreamWriter {
     this.#queue = queue
     this.#window = new LinkWindow(
       clock,
-      () => new Promise<void>((answer) => this.#answers.push(answer)),
+      () => new Promise<number>((answer) => this.#answers.push(answer)),
       WINDOW,
     )
     this.#ask()
@@ -43,9 +43,9 @@ export class StreamWriter {
   }
 
   /** The oldest question has got its receipt. */
-  answered(): void {
+  answered(clockMs: number): void {
     this.isOpen = true
-    this.#answers.shift()?.()
+    this.#answers.shift()?.(clockMs)
   }
 
   /**

@@ -31,6 +31,8 @@ export class Switchboard implements PubSubDriver, Board {
   /** For how long each member has had no stream, although it answers others. */
   #missingMs = new Map<NodeId, number>()
   #serial = 0
+  /** An announcement does not wait for the next beat. But those of one turn share a beat. */
+  #isUnsent = false
 
   constructor(local: LocalNode) {
     this.local = local
@@ -73,6 +75,7 @@ export class Switchboard implements PubSubDriver, Board {
   }
 
   announce(): void {
+    this.#isUnsent = true
     this.changed()
     this.local.pubsub.parts.announce(Array.from(this.#ends, ({ end }) => end))
   }
@@ -121,6 +124,8 @@ export class Switchboard implements PubSubDriver, Board {
 
   #update(): void {
     this.#turn = undefined
+    if (this.#isUnsent) this.local.tracker.flush()
+    this.#isUnsent = false
     for (const end of this.#ends) end.update()
     const links = [...this.#ends].flatMap((end) => [...end.links.values()])
     const peers = new Set(links.filter(({ isWanted }) => isWanted).map(({ node }) => node))

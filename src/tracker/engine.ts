@@ -116,7 +116,8 @@ export class Engine {
     const announce = (ends: readonly PubSubEnd[]): void => {
       if (this.#state === 'running') this.#writeNodeEntry(ends)
     }
-    this.pubsub = new PubSubPort(known, { transport, load, report, announce })
+    const heard = (peer: NodeId): void => this.#detector.prober.heard(peer)
+    this.pubsub = new PubSubPort(known, { transport, load, report, heard, announce })
     const described = (): void => this.pubsub.driver?.changed()
     this.#broadcaster = new Broadcaster(options, {
       writer: this.#self.writer,
@@ -149,7 +150,6 @@ export class Engine {
       refute: (incarnation) => this.#refute(incarnation),
     })
     this.#excerpts = new Excerpts(options, known, this.#broadcaster)
-    const heard = (peer: NodeId): void => this.#detector.prober.heard(peer)
     this.#syncer = new Syncer(options, {
       known,
       reconciler: this.#reconciler,
@@ -301,6 +301,7 @@ export class Engine {
       syncs: this.#syncer.counts,
       gossip: this.#gossipTraffic,
       gaps: this.#entries.gaps,
+      pubsub: this.pubsub,
       disallowed: this.#entries.disallowed,
       rejected: this.rejected,
       problems: this.#problems,

@@ -25,6 +25,8 @@ export interface PubSubParts {
   readonly transport: Pick<Transport, 'id' | 'open' | 'neighbours' | 'allows' | 'keepConnected'>
   readonly load: Load
   readonly report: Report
+  /** Something has arrived from a neighbour. It shows that the neighbour lives, even if its pongs wait behind messages. */
+  readonly heard: (peer: NodeId) => void
   /** Writes the ends of this node into its `$node` entry. */
   readonly announce: (ends: readonly PubSubEnd[]) => void
 }

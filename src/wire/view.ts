@@ -41,6 +41,8 @@ export interface ViewedNode {
   readonly dial: string | null
   /** Number of its entries for which the viewer had no room. Missing if the viewer has all of them as they are. */
   readonly leftOut?: number
+  /** Both nodes are members of a pubsub, but no message passes between them. Missing otherwise. */
+  readonly unreached?: boolean
 }
 
 /** A service as the lookups of one node see it. */
@@ -146,6 +148,7 @@ const node = objectOf<ViewedNode>({
   behindMs: amount,
   dial: orNull(text),
   leftOut: optional(amount),
+  unreached: optional(flag),
 })
 
 const service = objectOf<ViewedService>({

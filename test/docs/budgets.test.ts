@@ -48,7 +48,7 @@ const BUDGETS: Readonly<Record<string, number>> = {
   'docs/reference/exports.md': 200,
   'docs/reference/http.md': 1_050,
   'docs/reference/libp2p.md': 300,
-  'docs/reference/metrics.md': 1_100,
+  'docs/reference/metrics.md': 1_150,
   'docs/reference/options.md': 3_900,
   'docs/reference/protocol.md': 100,
   'docs/runbooks/bad-rollout.md': 350,

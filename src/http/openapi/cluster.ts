@@ -30,8 +30,9 @@ const viewedNode = object(
     behindMs: ms,
     dial: orNull({ ...text, description: 'accepted, failed or pending.' }),
     leftOut: { ...count, description: 'Entries for which the viewer had no room.' },
+    unreached: { ...flag, description: 'Both are members of a pubsub, but no message passes between them.' },
   },
-  ['leftOut'],
+  ['leftOut', 'unreached'],
 )
 
 const viewedService = object({

@@ -48,6 +48,8 @@ export interface NodeDiagnostics {
   readonly behindMs: number
   /** Number of its entries for which this node has no room. Absent if this node holds all. */
   readonly leftOut?: number
+  /** Present if both nodes are members of a pubsub, but have had no stream between them for 10 s. */
+  readonly unreached?: true
   /** Whether the node is directly connected. Nodes that are not still exchange entries through others. */
   readonly neighbour: boolean
   /**
@@ -113,6 +115,20 @@ export interface SeedDiagnostics {
   readonly lastFailure: string | null
 }
 
+/** Messages of all pubsubs of this node, since its start. */
+export interface PubSubDiagnostics {
+  /** Published here. A message counts once, however many members get it. */
+  readonly sent: number
+  /** Arrived here, also those of this node and those without a subscriber. */
+  readonly received: number
+  /** Known to have missed this node. What a killed sender still had cannot be counted. */
+  readonly lost: number
+  /** Given up here for a member that was slow or down. A message counts for each such member. */
+  readonly dropped: number
+  /** Number of `gap` events. */
+  readonly gaps: number
+}
+
 /** Diagnostics of this node: frozen data that JSON can hold. Times are rounded to 0.1 ms. */
 export interface TrackerDiagnostics {
   readonly closed: boolean
@@ -123,6 +139,7 @@ export interface TrackerDiagnostics {
   readonly traffic: { readonly gossip: TrafficDiagnostics; readonly sync: TrafficDiagnostics }
   /** Frames since the start that could not be applied, because earlier writes were missing. A sync fetched those. */
   readonly gaps: number
+  readonly pubsub: PubSubDiagnostics
   /** How often this node heard of a node that the option `allow` does not list. */
   readonly disallowed: number
   /** By cause. */
@@ -178,6 +195,7 @@ export interface DiagnosticSources {
   readonly awareness: number
   readonly probesOf: (node: NodeId) => ProbeCounts | undefined
   readonly gossip: TrafficCounter
+  readonly pubsub: { readonly counts: PubSubDiagnostics; readonly unreached: ReadonlySet<NodeId> }
   readonly gaps: number
   readonly disallowed: number
   readonly syncs: SyncCounts
@@ -200,6 +218,7 @@ export function diagnose(sources: DiagnosticSources): TrackerDiagnostics {
     nodes,
     traffic: { gossip: trafficOf(gossip), sync: trafficOf(syncs.traffic) },
     gaps: sources.gaps,
+    pubsub: { ...sources.pubsub.counts },
     disallowed: sources.disallowed,
     syncs: Object.fromEntries(SYNC_CAUSES.map((cause) => [cause, { ...syncs.byCause[cause] }])) as Record<
       SyncCause,
@@ -233,6 +252,7 @@ function nodeOf(
     peerReports,
     suspicionOf,
     probesOf,
+    pubsub,
   }: DiagnosticSources,
   member: Member,
   neighbours: ReadonlySet<NodeId>,
@@ -252,6 +272,7 @@ function nodeOf(
     behind: isBehind(node),
     behindMs: toTenths(now - (behindSince(node) ?? now)),
     ...(leftOut === undefined ? {} : { leftOut }),
+    ...(pubsub.unreached.has(node) && { unreached: true }),
     neighbour: neighbours.has(node),
     peerReport:
       report === undefined ? null : { head: headDiagnostics(report.head), agoMs: toTenths(now - report.at) },

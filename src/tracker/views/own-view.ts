@@ -54,12 +54,13 @@ const rowOf = (node: NodeDiagnostics, dial: string | null): ViewedNode => ({
   behindMs: Math.round(node.behindMs),
   dial,
   ...(node.leftOut === undefined ? {} : { leftOut: node.leftOut }),
+  ...(node.unreached && { unreached: true }),
 })
 
 /** A view that is too long loses its last rows. So rows with a problem come first, and dead nodes last. */
-function rankOf({ status, reason, suspicion, behindMs, dial, leftOut }: ViewedNode): number {
+function rankOf({ status, reason, suspicion, behindMs, dial, leftOut, unreached }: ViewedNode): number {
   if (reason === 'refused' || reason === 'replaced') return 3
-  if (leftOut !== undefined) return 0
+  if (leftOut !== undefined || unreached === true) return 0
   if (status !== 'up' || suspicion !== null || behindMs > 0 || dial === 'failed' || dial === 'pending')
     return 0
   return dial === null ? 2 : 1

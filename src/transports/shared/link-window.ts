@@ -51,7 +51,11 @@ export class LinkWindow {
   #roundTripMs: number | undefined
   #round: Round = { startedAt: -Infinity, delivered: 0, fitting: 0 }
 
-  /** @param askReceipt - resolves when the peer has read all that was sent before, or cannot be asked. Never rejects */
+  /**
+   * @param askReceipt - resolves when the peer has read all that was sent before, or cannot be asked. Never rejects. If the link
+   * may be full in both directions, it resolves with the clock of the peer at that moment, ms. Receipts that have waited on their way
+   * back follow each other at once, which would look like a fast link
+   */
   constructor(clock: Clock, askReceipt: () => Promise<unknown>, settings: WindowSettings) {
     this.#settings = settings
     this.#bytes = settings.firstBytes
@@ -99,21 +103,21 @@ export class LinkWindow {
       this.#asked === 0 ? Infinity : this.unaskedBytes / Math.max(1, askedAt - this.#askedAt)
     this.#asked = written
     this.#askedAt = askedAt
-    const receipt = this.#askReceipt().then(() => {
+    const receipt = this.#askReceipt().then((peerMs) => {
       this.#receipts.delete(receipt)
       const tookMs = Math.max(1, this.#clock.now() - askedAt)
       if (written === delivered || tookMs < this.roundTripMs) this.measured(tookMs)
-      if (written > this.#delivered) this.#adapt(written, written - delivered, tookMs, writtenPerMs)
+      const readAt = typeof peerMs === 'number' ? peerMs : this.#clock.now()
+      if (written > this.#delivered) this.#adapt(written, written - delivered, tookMs, writtenPerMs, readAt)
     })
     this.#receipts.add(receipt)
     return receipt
   }
 
   /** One half of the window must keep the link busy while the receipt for the other half returns. */
-  #adapt(delivered: number, bytes: number, tookMs: number, writtenPerMs: number): void {
+  #adapt(delivered: number, bytes: number, tookMs: number, writtenPerMs: number, now: number): void {
     const fullMs = 2 * this.roundTripMs + this.#settings.queueMs
     const fit = (count: number, ms: number): number => count * Math.min(MAX_GROWTH, fullMs / Math.max(1, ms))
-    const now = this.#clock.now()
     if (now - this.#round.startedAt > fullMs / 2) {
       this.#bytes = Math.max(this.#settings.leastBytes, this.#bytes / 2, this.#round.fitting)
       this.#round = { startedAt: now, delivered, fitting: 0 }

@@ -339,6 +339,8 @@ export interface PubSubReceipt {
   readonly next: number;
   /** Nobody asked for it. It shows that a slow receiver makes progress. */
   readonly unasked: boolean;
+  /** The monotonic clock of the receiver. Two of them show how fast data arrives, even if the receipts wait on their way back. */
+  readonly clockMs: number;
 }
 
 function createBaseGossip(): Gossip {
@@ -2759,7 +2761,7 @@ export const PubSubPiece: MessageFns<PubSubPiece> = {
 };
 
 function createBasePubSubReceipt(): PubSubReceipt {
-  return { next: 0, unasked: false };
+  return { next: 0, unasked: false, clockMs: 0 };
 }
 
 export const PubSubReceipt: MessageFns<PubSubReceipt> = {
@@ -2769,6 +2771,9 @@ export const PubSubReceipt: MessageFns<PubSubReceipt> = {
     }
     if (message.unasked !== false) {
       writer.uint32(16).bool(message.unasked);
+    }
+    if (message.clockMs !== 0) {
+      writer.uint32(24).uint64(message.clockMs);
     }
     return writer;
   },
@@ -2800,6 +2805,14 @@ export const PubSubReceipt: MessageFns<PubSubReceipt> = {
             }
 
             message.unasked = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.clockMs = longToNumber(reader.uint64());
             continue;
           }
         }

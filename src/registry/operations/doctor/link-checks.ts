@@ -1,4 +1,5 @@
 import { isLocalHost } from '../../../base/this-host.ts'
+import type { NodeId } from '../../../core/frame.ts'
 import type { ExaminedNode } from '../../../tracker/views/types.ts'
 import { hostsIn } from '../../definition/local-addresses.ts'
 import { lasting, type Check, type Look } from './look.ts'
@@ -85,5 +86,29 @@ function describeLink(look: Look, from: ExaminedNode, to: ExaminedNode): string 
   return `connections from ${nameOf(from)} to ${nameOf(to)} fail${wayBack}`
 }
 
+/** Each pair once, although both of its nodes report it. */
+const pubsubUnreachable: Check = (earlier, later) => {
+  const isUnreached = (viewer: NodeId, node: NodeId): boolean =>
+    [earlier, later].every((look) => look.rowOf(viewer, node)?.unreached === true)
+  return later.views.flatMap((viewer) =>
+    viewer.nodes
+      .filter(({ id }) => isUnreached(viewer.id, id) && (viewer.id < id || !isUnreached(id, viewer.id)))
+      .map((node): Finding => ({
+        code: 'pubsub-unreachable',
+        severity: 'critical',
+        summary: `No published message passes between ${nameOf(viewer)} and ${nameOf(node)}`,
+        evidence: [
+          viewer.neighbours.includes(node.id)
+            ? 'they are connected, but no stream for messages opens'
+            : 'both are members of a pubsub, and have no connection to each other',
+        ],
+        cause: 'Members of a pubsub need a direct connection. Other nodes do not pass messages on.',
+        advice: 'Allow connections between these nodes in at least one direction.',
+        nodes: [viewer.id, node.id],
+        runbook: 'zone-unreachable',
+      })),
+  )
+}
+
 /** Checks of the network between nodes that answer. */
-export const LINK_CHECKS: readonly Check[] = [addressUnreachable, oneWayLink]
+export const LINK_CHECKS: readonly Check[] = [addressUnreachable, oneWayLink, pubsubUnreachable]

@@ -68,6 +68,8 @@ export const FINDING_CODES = [
    * down for them.
    */
   'one-way-link',
+  /** Severity: critical. Two members of a pubsub cannot connect in either direction, so no message passes between them. */
+  'pubsub-unreachable',
   /** Severity: warning. The lookups of a node are frozen. */
   'node-frozen',
   /** Severity: warning. A tick of a node was at least 1 s late, within its last 64 ticks. */

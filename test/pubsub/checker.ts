@@ -1,0 +1,261 @@
+import { expect } from 'vitest'
+import { createPubSub, type PubSub } from '../../src/pubsub/index.ts'
+import { cluster, simulate, type SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
+
+// Plays random faults on members that publish all the time, and compares what each one got with M1 to M5 of PROTOCOL.md.
+
+export interface Story {
+  readonly seed: number
+  readonly nodes: number
+  readonly realistic: boolean
+  /** Only what must lose nothing: clean stops, broken connections and short pauses. */
+  readonly isGentle: boolean
+}
+
+interface Sent {
+  readonly life: number
+  readonly number: number
+  readonly at: number
+  readonly to: string | undefined
+}
+
+/** One pubsub, from its creation to its end. */
+interface Life {
+  readonly index: number
+  readonly id: string
+  readonly pubsub: PubSub
+  /** How its node lists it. */
+  readonly listing: string
+  /** The listings that its node has shown. */
+  readonly known: Set<string>
+  readonly sent: Sent[]
+  readonly log: ({ readonly at: number } & (
+    | { readonly gap: string }
+    | { readonly got: Sent; readonly node: string }
+  ))[]
+  readyAt: number
+  isOver: boolean
+}
+
+/** No fault touches the first two nodes, or the link between them. */
+const SPARED = 2
+const STEP_MS = 250
+/** M4: an exchange with a frozen neighbour takes up to 10 s, and the wait for a stream 5 s. */
+const LONGEST_WAIT_MS = 20_000
+/** P5, with the default options. */
+const HEALING_MS = 200_000
+const PERMDOWN_MS = 90_000
+
+class World {
+  readonly lives: Life[] = []
+  readonly #net: SimulatedNetwork
+  readonly #nodes: readonly SimNode[]
+  readonly #isGentle: boolean
+  readonly #current = new Map<SimNode, Life>()
+  /** Until when a node is frozen, or is busy with a stop. */
+  readonly #busyUntil = new Map<SimNode, number>()
+  readonly #flushes = new Set<number>()
+  #healAt = Infinity
+
+  constructor(net: SimulatedNetwork, nodes: readonly SimNode[], isGentle: boolean) {
+    this.#net = net
+    this.#nodes = nodes
+    this.#isGentle = isGentle
+    for (const node of nodes) this.#begin(node)
+  }
+
+  get #now(): number {
+    return this.#net.clock.now()
+  }
+
+  async play(ms: number, hasFaults: boolean): Promise<void> {
+    for (const end = this.#now + ms; this.#now < end;) {
+      if (this.#now >= this.#healAt || (!hasFaults && this.#healAt < Infinity)) {
+        this.#net.heal()
+        this.#healAt = Infinity
+      }
+      for (const node of this.#nodes.filter((each) => this.#isFree(each))) {
+        if (!node.alive && this.#chance(0.1)) await node.restart({ sameIdentity: this.#chance(0.5) })
+        if (node.alive && !this.#current.has(node)) this.#begin(node)
+        if (node.alive && this.#chance(0.3)) this.#publish(node, hasFaults)
+      }
+      if (hasFaults && this.#chance(0.08)) this.#fault()
+      await this.#net.run(this.#net.random.next() * 2 * STEP_MS)
+      expect(this.#now - Math.min(this.#now, ...this.#flushes), 'M4: flush').toBeLessThan(LONGEST_WAIT_MS)
+    }
+  }
+
+  #isFree(node: SimNode): boolean {
+    return this.#now >= (this.#busyUntil.get(node) ?? 0)
+  }
+
+  #chance(share: number): boolean {
+    return this.#net.random.next() < share
+  }
+
+  #pick<Item>(items: readonly Item[]): Item | undefined {
+    return items[Math.floor(this.#net.random.next() * items.length)]
+  }
+
+  #begin(node: SimNode): void {
+    const isTight = !this.#isGentle && this.#nodes.indexOf(node) >= SPARED && this.#chance(0.5)
+    const { tracker } = node
+    const pubsub = createPubSub(tracker, isTight ? { maxQueueBytes: 20_000 } : {})
+    const listingsOf = (id?: string): string[] =>
+      tracker
+        .list('$node')
+        .filter((entry) => id === undefined || entry.node === id)
+        .flatMap(({ meta }) => (meta as { pubsubs?: { id: string; role: string }[] }).pubsubs ?? [])
+        .flatMap((end) => (end.role === 'sender' ? end.id : []))
+    const listing = listingsOf(node.id).at(-1)!
+    const life: Life = {
+      index: this.lives.length,
+      id: node.id,
+      pubsub,
+      listing,
+      known: new Set(),
+      sent: [],
+      log: [],
+      readyAt: Infinity,
+      isOver: false,
+    }
+    pubsub.watchMembers(() => listingsOf().forEach((each) => life.readyAt < Infinity && life.known.add(each)))
+    pubsub.on('gap', ({ node: gap }) => life.log.push({ at: this.#now, gap }))
+    pubsub.subscribe('all', ({ payload, node: from }) => {
+      const [sender, number] = payload as [number, number]
+      life.log.push({ at: this.#now, got: this.lives[sender]!.sent[number]!, node: from })
+    })
+    void pubsub.whenReady().then((isReady) => isReady && (life.readyAt = this.#now))
+    this.lives.push(life)
+    this.#current.set(node, life)
+  }
+
+  /** @param mayOverflow - it may publish more at once than a tight queue holds */
+  #publish(node: SimNode, mayOverflow: boolean): void {
+    const life = this.#current.get(node)!
+    for (let left = mayOverflow && this.#chance(0.05) ? 50 : 2; left > 0; left--) {
+      const to = this.#chance(0.2) ? this.#pick(this.#nodes)!.id : undefined
+      const number = life.sent.push({ life: life.index, number: life.sent.length, at: this.#now, to }) - 1
+      life.pubsub.publish(
+        'all',
+        [life.index, number, 'x'.repeat(mayOverflow && this.#chance(0.01) ? 40_000 : 100)],
+        { to },
+      )
+    }
+    if (life.index >= SPARED || this.#flushes.has(this.#now)) return
+    const at = this.#now
+    this.#flushes.add(at)
+    void life.pubsub.flush().then(() => this.#flushes.delete(at))
+  }
+
+  #fault(): void {
+    const node = this.#pick(this.#nodes.slice(SPARED).filter((each) => each.alive && this.#isFree(each)))
+    if (node === undefined) return
+    const net = this.#net
+    const life = this.#current.get(node)!
+    const freeze = (ms: number): void => {
+      node.stall(ms)
+      this.#busyUntil.set(node, this.#now + ms)
+    }
+    const end = (stop: () => unknown): void => {
+      this.#publish(node, true)
+      life.isOver = true
+      this.#current.delete(node)
+      this.#busyUntil.set(node, Infinity)
+      const at = this.#now
+      this.#flushes.add(at)
+      void Promise.resolve(stop()).then(() => {
+        this.#busyUntil.delete(node)
+        this.#flushes.delete(at)
+      })
+    }
+    const gentle = [
+      () => end(() => node.close()),
+      () => end(() => life.pubsub.close()),
+      () => node.transport.sever(this.#pick(this.#nodes)!.id),
+      () => freeze(net.random.next() * 1_000),
+    ]
+    const harsh = [
+      () => end(() => node.crash()),
+      () => freeze(this.#pick([4_000, 12_000, 60_000, 2 * PERMDOWN_MS])!),
+      () => {
+        const side = this.#nodes.slice(SPARED).filter((each) => each === node || this.#chance(0.3))
+        const rest = this.#nodes.filter((each) => !side.includes(each))
+        net.partition(side, rest)
+        this.#healAt = Math.min(
+          this.#healAt,
+          this.#now + this.#pick([3_000, 15_000, 50_000, 2 * PERMDOWN_MS])!,
+        )
+      },
+    ]
+    this.#pick(this.#isGentle ? gentle : [...gentle, ...harsh])!()
+  }
+}
+
+/** @param calmAt - from then on, nothing may be lost */
+function checkPair(sender: Life, receiver: Life, calmAt: number): void {
+  const pair = `from ${sender.id} (${sender.index}) to ${receiver.id} (${receiver.index})`
+  const isForIt = ({ to }: Sent): boolean => to === undefined || to === receiver.id
+  const due = sender.sent.filter((sent) => isForIt(sent) && sent.at > receiver.readyAt)
+  let [last, gapAt] = [-1, -Infinity]
+  const checkMissed = (end: number): void => {
+    const missed = due.findLast(({ number }) => number > last && number < end)
+    if (missed === undefined) return
+    expect(missed.at, `M1, M2: message ${missed.number} ${pair} was lost`).toBeLessThan(calmAt)
+    // Of a sender that never returns, nobody knows when it published last.
+    const earliest = end === Infinity && sender.isOver ? 0 : missed.at
+    expect(gapAt, `M3: message ${missed.number} ${pair} was lost without a gap`).toBeGreaterThanOrEqual(
+      earliest,
+    )
+  }
+  for (const event of receiver.log) {
+    if ('gap' in event) {
+      if (event.gap !== sender.id) continue
+      expect(event.at, `M3: a gap ${pair} has no cause`).toBeLessThan(calmAt)
+      gapAt = event.at
+    } else if (event.got.life === sender.index) {
+      const { number } = event.got
+      if (number <= last) expect.fail(`M1: message ${number} ${pair} came after ${last}`)
+      if (event.node !== sender.id || !isForIt(event.got))
+        expect.fail(`M5: message ${number} ${pair} went astray`)
+      if (number > last + 1) checkMissed(number)
+      ;[last, gapAt] = [number, -Infinity]
+    }
+  }
+  // A sender can come and die without a trace, for example on the other side of a split.
+  const isKnown = !sender.isOver || last >= 0 || calmAt === 0 || receiver.known.has(sender.listing)
+  if (!receiver.isOver && isKnown) checkMissed(Infinity)
+}
+
+/** Returns the numbers of deliveries and gaps, so that a test can see that the story had some. */
+export async function checkStory({ seed, nodes: count, realistic, isGentle }: Story) {
+  const totals = { deliveries: 0, gaps: 0 }
+  await simulate({ seed, realistic, loss: isGentle ? 0 : 0.02, record: ['node_down'] }, async (net) => {
+    const nodes = await cluster(count, {
+      net,
+      permdownPeriodMs: PERMDOWN_MS,
+      logger: false,
+      formWithinMs: 60_000,
+    })
+    const world = new World(net, nodes, isGentle)
+    await world.play(isGentle ? 60_000 : 240_000, true)
+    await world.play(isGentle ? 0 : 2 * PERMDOWN_MS + HEALING_MS, false)
+    const calmAt = isGentle ? 0 : net.clock.now()
+    await world.play(5_000, false)
+    await net.run(30_000)
+    for (const receiver of world.lives) {
+      if (!receiver.isOver) expect(receiver.readyAt, `M2: ${receiver.id} is ready`).toBeLessThan(Infinity)
+      for (const sender of world.lives)
+        checkPair(sender, receiver, sender.index < SPARED && receiver.index < SPARED ? 0 : calmAt)
+      for (const event of receiver.log) totals['gap' in event ? 'gaps' : 'deliveries']++
+    }
+    for (const [index, { log }] of world.lives.slice(0, SPARED).entries()) {
+      const isWarm = (sent: Sent): boolean => sent.life < SPARED && sent.at > world.lives[index]!.readyAt
+      const delays = log.map((event) => ('got' in event && isWarm(event.got) ? event.at - event.got.at : 0))
+      expect(Math.max(...delays), 'M4: the delay between healthy members').toBeLessThan(3_000)
+      const downs = nodes[index]!.events('node_down').filter(({ about }) => about === nodes[1 - index]!.id)
+      expect(downs, 'M5').toEqual([])
+    }
+  })
+  return totals
+}
