@@ -1,5 +1,5 @@
 import { execFile, spawnSync } from 'node:child_process'
-import { mkdir, mkdtemp, rm, symlink } from 'node:fs/promises'
+import { mkdtemp, rm, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
@@ -22,15 +22,13 @@ export const lacksHistory = (release: string): boolean =>
 export const releasedProject = (release: string): Promise<string> =>
   madeOnce(`release-${release}`, async (project) => {
     // Inside `node_modules`, the bundler would ignore the `tsconfig.json` of the status page.
-    const outer = await mkdtemp(join(tmpdir(), 'rollcall-release-'))
-    const source = join(outer, 'source')
-    await mkdir(source)
+    const source = await mkdtemp(join(tmpdir(), 'rollcall-release-'))
     const archive = join(project, 'source.tar')
     await run('git', ['archive', '--output', archive, release, 'src', 'package.json', 'tsconfig.json'])
     await run('tar', ['-xf', archive, '-C', source])
     // It gets our packages. One that only an earlier release imports stays a development dependency, such as `p-queue`.
-    await symlink(resolve('node_modules'), join(outer, 'node_modules'))
+    await symlink(resolve('node_modules'), join(source, 'node_modules'))
     // The releases up to 0.11.0 run on libp2p 2.
-    await symlink(resolve('test/libp2p2/node_modules'), join(source, 'node_modules'))
-    await installPackage(source, project).finally(() => rm(outer, { recursive: true }))
+    await symlink(resolve('test/libp2p2/node_modules'), join(source, 'src/transports/node_modules'))
+    await installPackage(source, project).finally(() => rm(source, { recursive: true }))
   })
