@@ -14,7 +14,7 @@ export interface JsonLimits {
   readonly omitsUndefined?: boolean
   /** Replaces a value that has `toJSON` by its result, as JSON does. Default: it is an error. */
   readonly callsToJson?: boolean
-  /** The value is the payload of a message, and no meta. Nobody signs or stores it, so it may have lone surrogates. */
+  /** The value is the payload of a message, and no meta. Nobody signs or stores it, so it may have lone surrogates, and is not frozen. */
   readonly isPayload?: boolean
 }
 
@@ -137,7 +137,7 @@ function copyArray(walk: Walk, array: readonly unknown[]): Json {
     copy.push(copyValue(walk, replaced(walk, array[i], i)))
     walk.path.pop()
   }
-  return Object.freeze(copy)
+  return frozen(walk, copy)
 }
 
 function copyObject(walk: Walk, object: object): Json {
@@ -157,10 +157,13 @@ function copyObject(walk: Walk, object: object): Json {
     }
     walk.path.pop()
   }
-  return Object.freeze(copy)
+  return frozen(walk, copy)
 }
 
 const isText = ({ limits }: Walk, text: string): boolean => limits.isPayload === true || isWellFormed(text)
+
+const frozen = ({ limits }: Walk, copy: Json): Json =>
+  limits.isPayload === true ? copy : Object.freeze(copy)
 
 const subjectOf = ({ limits }: Walk): string => (limits.isPayload === true ? 'payload' : 'meta')
 

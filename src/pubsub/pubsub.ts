@@ -4,7 +4,6 @@ import { RollcallError } from '../base/errors.ts'
 import { subscription, type Subscription } from '../base/subscription.ts'
 import { argumentError, checkOptions } from '../base/validation.ts'
 import type { NodeId } from '../core/frame.ts'
-import type { JsonInput } from '../core/json.ts'
 import { checkName } from '../tracker/arguments.ts'
 import { localNodeOf, type LocalNode } from '../tracker/local-node.ts'
 import { monitorOf } from '../tracker/monitors/monitor-of.ts'
@@ -18,12 +17,6 @@ import { draftOf } from './records.ts'
 import type { Listener } from './subscriptions.ts'
 import { Switchboard } from './switchboard.ts'
 import type { Payload, PublishOptions, PubSubEvents, PubSubMessage } from './types.ts'
-
-type ValueIn =
-  | JsonInput
-  | { toJSON(): unknown }
-  | readonly ValueIn[]
-  | { readonly [field: string]: ValueIn | undefined }
 
 /**
  * Sends messages to the subscribers of a topic on all members. Nothing is stored. A message arrives at most once, and in the order
@@ -134,7 +127,7 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
    */
   publish<Topic extends string>(
     topic: Topic,
-    payload: MetaOf<Topics, Topic, ValueIn | Uint8Array>,
+    payload: MetaOf<Topics, Topic, Payload | object>,
     options?: PublishOptions,
   ): void {
     if (options !== undefined) checkOptions(options, ['event', 'to'])

@@ -1,6 +1,7 @@
 import Denque from 'denque'
 import { toError } from '../base/errors.ts'
 import type { Clock } from '../base/time/clock.ts'
+import { MAX_PUBSUB_BYTES } from '../core/scale.ts'
 import type { Channel } from '../tracker/ports.ts'
 import { LinkWindow } from '../transports/shared/link-window.ts'
 import { encodePubSubMessage, type PubSubHello, type PubSubMessage } from '../wire/pubsub-message.ts'
@@ -8,9 +9,8 @@ import type { BatchQueue } from './batch-queue.ts'
 
 /** Probes and beats share the connection. They wait at most `queueMs` behind messages, or for 8 KiB on a very slow link. */
 const WINDOW = { firstBytes: 16 * 1024, leastBytes: 8 * 1024, queueMs: 200 }
-const PIECES_PER_WINDOW = 4
-/** A payload of 64 KiB fits into one piece. */
-const MAX_PIECE_BYTES = 96 * 1024
+/** Leaves room for the other fields. */
+const MAX_PIECE_BYTES = MAX_PUBSUB_BYTES - 1024
 const NOTHING = Buffer.alloc(0)
 
 /** Writes a queue to one channel, only as fast as the receiver confirms it. */
@@ -56,7 +56,8 @@ export class StreamWriter {
   write(asks = false): void {
     if (!this.isOpen || this.#isBusy || this.mark === 'sent' || !this.#window.hasRoom) return
     const queue = this.#queue
-    const pieceBytes = Math.min(MAX_PIECE_BYTES, Math.floor(this.#window.bytes / PIECES_PER_WINDOW))
+    const halfWindow = Math.floor(this.#window.bytes / 2)
+    const pieceBytes = Math.min(MAX_PIECE_BYTES, halfWindow)
     if (this.#rest.length === 0) this.#takeBatches(pieceBytes)
     const data = this.#rest.subarray(0, pieceBytes)
     const more = data.length < this.#rest.length
@@ -64,7 +65,7 @@ export class StreamWriter {
     this.#window.wrote(data.length)
     const wanted = asks ? queue.next : queue.awaited
     const isAwaited = !more && this.#askedEnd < wanted && wanted <= queue.next
-    const ask = isAwaited || this.#window.unaskedBytes >= this.#window.bytes / 2
+    const ask = isAwaited || this.#window.unaskedBytes >= halfWindow
     if (ask) {
       this.#askedEnd = more ? this.#first : queue.next
       this.#ask()

@@ -10,8 +10,9 @@ const END_MARK = 0xffff_ffff
 const HEADER_BYTES = 4
 /**
  * Messages are written in pieces. A slow link then shows progress, so that only a link without progress is a stall.
+ * With its headers, a piece fits into one message of Noise, which has at most 65,535 bytes.
  */
-const PIECE_BYTES = 64 * 1024
+const PIECE_BYTES = 65_400
 /** How long a closed channel waits for its peer to close in order. After that the stream is reset. */
 const LINGER_MS = 5_000
 
@@ -30,14 +31,15 @@ function syncError(why: string, cause?: unknown): RollcallError {
 }
 
 function header(length: number): Uint8Array {
-  const bytes = new Uint8Array(HEADER_BYTES)
-  new DataView(bytes.buffer).setUint32(0, length)
-  return bytes
+  return Uint8Array.of(length >>> 24, length >>> 16, length >>> 8, length)
 }
 
-/** Not `Buffer.concat`: `slice` of a Buffer shares its memory, which callers of a `Uint8Array` do not expect. */
+/** `slice` of a Buffer shares its memory, which callers of a `Uint8Array` do not expect. */
+const plain = ({ buffer, byteOffset, length }: Uint8Array): Uint8Array =>
+  new Uint8Array(buffer, byteOffset, length)
+
 function concat(pieces: readonly Uint8Array[], length: number): Uint8Array {
-  const all = new Uint8Array(length)
+  const all = plain(Buffer.allocUnsafe(length))
   let at = 0
   for (const piece of pieces) {
     all.set(piece, at)
@@ -124,21 +126,26 @@ export class FramedChannel implements Channel {
   }
 
   /** Waits for the stream. Breaks the channel with `message` when nothing happens for `stallMs`. */
-  async #withStallTimeout<T>(work: Promise<T>, message: string, isTimed = true): Promise<T> {
-    let reject: (error: Error) => void = () => undefined
-    const broke = new Promise<never>((_, onBroken) => (reject = onBroken))
-    this.#pending.add(reject)
-    const fail = (): Error => this.#fail(syncError(message))
-    const timer = isTimed ? setDeadline(systemClock, fail, this.#limits.stallMs) : undefined
-    if (this.#error !== undefined) reject(this.#error)
-    try {
-      return await Promise.race([work, broke])
-    } catch (error) {
-      throw this.#fail(error instanceof RollcallError ? error : syncError('the stream broke', error))
-    } finally {
+  #withStallTimeout<T>(work: Promise<T>, message: string, isTimed = true): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    const stalled = (): Error => this.#fail(syncError(message))
+    const timer = isTimed ? setDeadline(systemClock, stalled, this.#limits.stallMs) : undefined
+    const end = (error?: Error): void => {
       timer?.cancel()
-      this.#pending.delete(reject)
+      this.#pending.delete(end)
+      if (error !== undefined) reject(error)
     }
+    this.#pending.add(end)
+    if (this.#error !== undefined) end(this.#error)
+    work.then(
+      (value) => {
+        end()
+        resolve(value)
+      },
+      (error: unknown) =>
+        end(this.#fail(error instanceof RollcallError ? error : syncError('the stream broke', error))),
+    )
+    return promise
   }
 
   async #write(length: number, message: Uint8Array): Promise<void> {
@@ -233,7 +240,7 @@ export class FramedChannel implements Channel {
 
   /** Reads exactly `count` bytes. Memory is allocated as bytes arrive, never for an announced length. */
   async #readBytes(count: number, mayBeIdle = false): Promise<Uint8Array> {
-    const pieces = [this.#buffered]
+    const pieces = this.#buffered.length > 0 ? [this.#buffered] : []
     let have = this.#buffered.length
     while (have < count) {
       const isTimed = have > 0 || !mayBeIdle
@@ -245,7 +252,7 @@ export class FramedChannel implements Channel {
       this.#heard?.()
       this.#onProgress?.(step.value.length, 'received')
     }
-    const all = pieces.length === 1 ? this.#buffered : concat(pieces, have)
+    const all = pieces.length > 1 ? concat(pieces, have) : plain(pieces[0] ?? this.#buffered)
     this.#buffered = all.subarray(count)
     return all.subarray(0, count)
   }
