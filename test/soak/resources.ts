@@ -37,7 +37,7 @@ export async function sample(registry: Registry, libp2p: NodeLike, neighbours: n
     await setTimeout(BETWEEN_MS)
     const open = libp2p.getConnections()
     connections.push(open.length)
-    streams.push(tally(open.flatMap((each) => each.streams.map(({ protocol }) => protocol ?? 'none yet'))))
+    streams.push(tally(open.flatMap((each) => each.streams.map(({ protocol }) => protocol || 'none yet'))))
     const all = tally(process.getActiveResourcesInfo())
     resources.push({
       ...all,

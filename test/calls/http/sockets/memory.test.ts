@@ -2,6 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { randomBytes } from 'node:crypto'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { getEventListeners } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { gzipSync } from 'node:zlib'
 import { expect, onTestFinished, test } from 'vitest'
@@ -82,6 +83,7 @@ const ENDS: Record<string, End> = {
   'cut off': (response, _, atInstance) => (atInstance.destroy(), fails(response.bytes())),
   read: (response, _, atInstance) => (storage.exit(() => atInstance.end()), response.bytes()),
   unread: () => undefined,
+  'cut off, and unread': (_, __, atInstance) => atInstance.destroy(),
   'read in part': ({ body }) => body!.getReader().read(),
 }
 
@@ -178,4 +180,24 @@ test('a call whose body is kept ends in the context of its caller, also after a 
   open[0].end()
   await response.text()
   expect(stores).toEqual([store])
+})
+
+test('a signal still aborts a call after another call with it has ended', async () => {
+  const { send } = await setUp('createFetch')
+  const controller = new AbortController()
+  const first = await send('/short', { signal: controller.signal })
+  const second = await send('/short', { signal: controller.signal })
+  await first.body!.cancel()
+  const { closed } = second.body!.getReader()
+  controller.abort('enough')
+  await expect(closed).rejects.toBe('enough')
+  expect(getEventListeners(controller.signal, 'abort')).toEqual([])
+})
+
+test('await using closes a fetch', async () => {
+  const client = createFetch(await localRegistry())
+  {
+    await using _ = client
+  }
+  await expect(client('service://Web')).rejects.toMatchObject({ code: 'ROLLCALL_CLOSED' })
 })
