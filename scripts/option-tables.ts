@@ -3,6 +3,7 @@ import { CALLER_DEFAULTS } from '../src/calls/http/options.ts'
 import { HTTP_DEFAULTS, HTTP_SERVER_DEFAULTS } from '../src/http/options.ts'
 import { METRICS_DEFAULTS } from '../src/metrics/naming.ts'
 import { PRESENCE_DEFAULTS } from '../src/presence/options.ts'
+import { PUBSUB_DEFAULTS } from '../src/pubsub/options.ts'
 import { PROXY_DEFAULTS } from '../src/calls/proxy/options.ts'
 import { LOOKUP_DEFAULTS } from '../src/registry/lookup/query.ts'
 import { REGISTRY_DEFAULTS } from '../src/registry/options.ts'
@@ -124,6 +125,7 @@ export const OPTION_TABLES = {
     'sentence',
   ),
   presence: optionTable(from('presence/options', 'PresenceOptions'), PRESENCE_DEFAULTS, 'sentence'),
+  pubsub: optionTable(from('pubsub/options', 'PubSubOptions'), PUBSUB_DEFAULTS, 'sentence'),
   lastSeen: optionTable(
     from('presence/postgres/last-seen', 'TableOptions', 'RecordOptions'),
     {},

@@ -52,6 +52,7 @@ export default defineConfig({
           { text: 'Presence', link: '/presence' },
           { text: 'Presence in the browser', link: '/presence-browser' },
           { text: 'Last seen', link: '/last-seen' },
+          { text: 'Messages between servers', link: '/pubsub' },
           { text: 'The tracker and its limits', link: '/tracker' },
         ],
       },

@@ -105,7 +105,6 @@ const pubsubUnreachable: Check = (earlier, later) => {
         cause: 'Members of a pubsub need a direct connection. Other nodes do not pass messages on.',
         advice: 'Allow connections between these nodes in at least one direction.',
         nodes: [viewer.id, node.id],
-        runbook: 'zone-unreachable',
       })),
   )
 }
