@@ -16,6 +16,7 @@ import { record } from './record/record.ts'
  * - `peers`, `presence` and `fleet` compare rollcall with other systems. They skip what is not installed, and say how to
  *   get it. For Phoenix.Tracker they need Elixir, and in `ROLLCALL_PHOENIX_EBIN` a folder with the compiled modules of
  *   `phoenix_pubsub`.
+ * - `messages` compares with Redis and NATS, from the Debian packages `redis-server` and `nats-server`.
  */
 const BENCHES = [
   'memory',
@@ -30,6 +31,7 @@ const BENCHES = [
   'peers',
   'presence',
   'fleet',
+  'messages',
   'start',
 ]
 

@@ -1,11 +1,9 @@
-import { spawn, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { once } from 'node:events'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { bundled, projectWithPackage } from '../../test/support/bundled.ts'
-import { freePort } from '../../test/support/free-port.ts'
 import { Fleet } from '../../test/processes/fleet.ts'
+import { REDIS } from '../broker.ts'
 import { elixirCluster, NO_SPINNING, PHOENIX } from '../peers/elixir-cluster.ts'
 import type { System } from './commands.ts'
 import type { RedisCommands } from './redis-server.ts'
@@ -30,36 +28,22 @@ export const rollcall = (flush: 'period' | 'eager'): System => ({
   },
 })
 
-const version = / v=(\S+)/.exec(spawnSync('redis-server', ['--version'], { encoding: 'utf8' }).stdout)?.[1]
-
-/** One server of Redis, which saves nothing and does not encrypt. */
 export const redis: System = {
-  name: `Redis ${version ?? ''}`.trim(),
-  missing:
-    version === undefined
-      ? 'there is no command redis-server. On Debian: apt-get install redis-server'
-      : undefined,
+  name: REDIS.name,
+  missing: REDIS.missing,
   async open() {
     const fleet = new Fleet<RedisCommands>(await bundled(new URL('./redis-server.ts', import.meta.url)))
-    const port = await freePort()
-    const database = spawn('redis-server', ['--bind', '127.0.0.1', '--port', String(port), '--save', ''], {
-      stdio: 'ignore',
-    })
-    const ended = once(database, 'exit')
-    const kill = (): void => void database.kill('SIGKILL')
-    process.once('exit', kill)
+    const database = await REDIS.start()
     return {
       databasePid: database.pid,
       async start() {
         const child = fleet.spawn()
-        await child.ask('open', port)
+        await child.ask('open', database.port)
         return child
       },
       async end() {
         await fleet.end()
-        process.off('exit', kill)
-        kill()
-        await ended
+        await database.end()
       },
     }
   },
@@ -71,7 +55,7 @@ export const phoenix: System = {
 }
 
 /** Returns the systems that can run here, and says why the others cannot. */
-export function installed(systems: readonly System[]): System[] {
+export function installed<Each extends Pick<System, 'name' | 'missing'>>(systems: readonly Each[]): Each[] {
   for (const { name, missing } of systems)
     if (missing !== undefined) console.log(`skipping: ${name}: ${missing}`)
   return systems.filter(({ missing }) => missing === undefined)
