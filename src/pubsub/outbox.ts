@@ -6,7 +6,7 @@ import type { LocalNode } from '../tracker/local-node.ts'
 import type { Channel } from '../tracker/ports.ts'
 import { decodePubSubMessage, type PubSubHello } from '../wire/pubsub-message.ts'
 import { BatchQueue, type Batch } from './batch-queue.ts'
-import { Patience } from './patience.ts'
+import { Patience, PATIENCE_MS } from './patience.ts'
 import { StreamWriter } from './stream-writer.ts'
 
 /** Pauses before a stream is opened again, ms. The first are short, because the receiver may just be learning of this sender. */
@@ -30,6 +30,7 @@ export class Outbox {
   #writer: StreamWriter | undefined
   #retry: Timer | undefined
   #failures = 0
+  #silentMs = 0
   /** Messages from this number on were never sent. */
   #unsent = 0
   #onEnd: (() => void) | undefined
@@ -67,8 +68,17 @@ export class Outbox {
     else this.#queue.skip(batch.count)
   }
 
-  write(asks?: boolean): void {
-    this.#writer?.write(asks)
+  write(): void {
+    this.#writer?.write()
+  }
+
+  /** Asks for a receipt, which frees the queue. Replaces a stream that answers nothing, although its connection stays. */
+  tick(): void {
+    const { broadcastPeriodMs, downPeriodMs } = this.#local.options
+    this.#writer?.write(true)
+    const isOwed = this.isMissing || this.#queue.first < this.#queue.end
+    this.#silentMs = isOwed && this.#opening !== undefined ? this.#silentMs + broadcastPeriodMs : 0
+    if (this.#silentMs > Math.max(downPeriodMs, 2 * PATIENCE_MS)) this.#reopen()
   }
 
   /** Resolves when the receiver has all that was pushed until now, or makes no progress. `write` must follow. */
@@ -90,10 +100,9 @@ export class Outbox {
 
   /** The node is up. Opens a stream if it is a neighbour. */
   connect(): void {
-    if (this.#state === 'closed' || this.#opening !== undefined) return
+    if (this.#state === 'closed' || this.#opening !== undefined || this.#retry !== undefined) return
     this.#state = 'up'
     this.#patience.expect()
-    this.#retry?.cancel()
     if (this.#local.pubsub.parts.transport.neighbours().includes(this.node))
       void this.#run((this.#opening = new AbortController()))
   }
@@ -119,8 +128,9 @@ export class Outbox {
     this.#opening?.abort(GIVEN_UP)
     this.#channel?.abort(GIVEN_UP)
     this.#unsent = Math.max(this.#unsent, this.#writer?.isOpen === true ? this.#queue.next : 0)
-    this.#opening = this.#channel = this.#writer = undefined
+    this.#retry = this.#opening = this.#channel = this.#writer = undefined
     this.#queue.rewind()
+    this.#silentMs = 0
   }
 
   async #run(opening: AbortController): Promise<void> {
@@ -134,10 +144,13 @@ export class Outbox {
     if (this.#opening !== opening) return
     this.#hangUp()
     this.#patience.expect()
-    this.#retry = this.#local.clock.setTimer(
-      () => this.connect(),
-      backoff(RETRY_MS.first, RETRY_MS.most, this.#failures++),
-    )
+    const pauseMs = backoff(RETRY_MS.first, RETRY_MS.most, this.#failures++)
+    this.#retry = this.#local.clock.setTimer(() => this.#reopen(), pauseMs)
+  }
+
+  #reopen(): void {
+    this.#hangUp()
+    this.connect()
   }
 
   async #converse(channel: Channel): Promise<void> {
@@ -157,6 +170,7 @@ export class Outbox {
       if (message?.$case === 'closed') this.giveUp('closed', false)
       if (message?.$case !== 'receipt') continue
       queue.confirm(message.value.next)
+      this.#silentMs = 0
       // A receiver that answers each hello, and breaks each stream after it, must not keep a caller waiting for ever.
       if (writer.isOpen || this.#unsent <= queue.first) {
         this.#failures = 0

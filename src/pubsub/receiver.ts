@@ -68,6 +68,9 @@ export class Receiver implements InboxOwner {
   /** Ignores a sender that is not listed here, or not up. That one tries again. Otherwise as `Inbox.read`. */
   async accept(node: NodeId, incoming: Incoming): Promise<boolean> {
     this.update()
+    // The gap of an earlier life must come before the messages of this one.
+    for (const old of this.links.values()) if (old.node === node && !old.isUp) old.stop()
+    this.update()
     const inbox = this.links.get(keyOf({ node, id: incoming.hello.sender }))
     return inbox?.isUp === true && inbox.read(incoming)
   }

@@ -1,5 +1,6 @@
 import { outsideRequests } from '../base/context.ts'
 import type { Timer } from '../base/time/clock.ts'
+import { sleep } from '../base/time/waits.ts'
 import type { NodeId } from '../core/frame.ts'
 import type { LocalNode } from '../tracker/local-node.ts'
 import type { PubSubEnd } from '../tracker/membership/node-entry.ts'
@@ -29,8 +30,10 @@ export class Sender {
   #listed: readonly ListedEnd[] | undefined
   /** All batches so far, for members that this node has yet to learn of. Undefined once it knows them all. */
   #early: BatchQueue | undefined = new BatchQueue()
-  /** When the last message was published that a new outbox would not get. */
-  #earlierAt: number | undefined
+  /** The receivers that have got them. One that is forgotten and returns must not get them again. */
+  readonly #served = new Set<string>()
+  /** When the last batch was made. */
+  #publishedAt: number | undefined
   #series = 0
   /** The batch that is being filled. */
   #scratch: Buffer | undefined
@@ -80,20 +83,22 @@ export class Sender {
   /** This node knows all members now. */
   knowsMembers(): void {
     this.update()
-    if (this.isHolding) this.#earlierAt = this.#local.clock.now()
     this.#early = undefined
+    this.#served.clear()
   }
 
   /** Resolves when each known member has all messages so far, or makes no progress. */
   async flush(): Promise<void> {
     this.seal()
     this.update()
-    this.#writeSoon()
     const waits = [
+      // Otherwise a loop of `publish` and `flush` would starve the event loop while nobody receives.
+      this.#turn && sleep(this.#local.clock, 0),
       ...this.links.values().map((outbox) => outbox.flushed()),
       this.#parts.own()?.queue.emptied(),
-    ]
-    await Promise.all(waits.filter((wait) => wait !== undefined))
+    ].filter((wait) => wait !== undefined)
+    if (waits.length > 0) this.#writeSoon()
+    await Promise.all(waits)
   }
 
   /** Ends each stream with its mark, also those of members that come meanwhile. */
@@ -119,6 +124,7 @@ export class Sender {
   stop(): void {
     this.#isStopped = true
     this.#turn?.cancel()
+    this.#turn = undefined
     for (const outbox of this.links.values()) outbox.giveUp('closed', true)
     this.links.clear()
     this.#early = undefined
@@ -141,9 +147,11 @@ export class Sender {
 
   #newOutbox({ node, id }: ListedEnd): Outbox {
     const ids = { sender: this.end.id, receiver: id, series: this.#series++ }
-    const outbox = new Outbox(this.#local, node, ids, this.#earlierAt, this.#early?.first)
-    for (const batch of this.#early?.toArray() ?? [])
-      if (isFor(batch, node)) outbox.push(batch, this.maxQueueBytes)
+    const key = keyOf({ node, id })
+    const early = this.#served.has(key) ? undefined : this.#early
+    if (early !== undefined) this.#served.add(key)
+    const outbox = new Outbox(this.#local, node, ids, early ? undefined : this.#publishedAt, early?.first)
+    for (const batch of early?.toArray() ?? []) if (isFor(batch, node)) outbox.push(batch, this.maxQueueBytes)
     return outbox
   }
 
@@ -154,8 +162,8 @@ export class Sender {
     for (const outbox of this.links.values()) if (isFor(batch, outbox.node)) outbox.push(batch, maxQueueBytes)
     if (isFor(batch, tracker.id))
       pubsub.counts.dropped += this.#parts.own()?.queue.push(batch, maxQueueBytes) ?? 0
-    if (this.#early === undefined) this.#earlierAt = clock.now()
-    else this.#early.push(batch, maxQueueBytes)
+    this.#publishedAt = clock.now()
+    this.#early?.push(batch, maxQueueBytes)
   }
 
   #writeSoon(): void {

@@ -102,7 +102,7 @@ export class Switchboard implements PubSubDriver, Board {
     const failures = new Map<NodeId, Error | undefined>()
     for (const end of this.#ends) {
       for (const link of end.links.values()) {
-        if ('write' in link) link.write(true)
+        if ('tick' in link) link.tick()
         if (link.isMissing && tracker.suspicionOf(link.node) === undefined)
           failures.set(link.node, failures.get(link.node) ?? ('failure' in link ? link.failure : undefined))
       }

@@ -1,6 +1,8 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
+import { createTracker } from '../../src/index.ts'
 import { createPubSub } from '../../src/pubsub/index.ts'
 import { cluster, simAddress, SimNode, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
+import { internalsOf } from '../../src/tracker/internals.ts'
 import { keptLog } from '../support/kept-log.ts'
 import { listen, members, numbers, publishAll, TOPIC, type Listening } from './members.ts'
 
@@ -127,6 +129,37 @@ describe('M3: no loss is silent', () => {
         expect(a.seen).toEqual([1, `gap ${id}`, 2])
       }),
   )
+
+  it('the gap of a host that lost power comes before its next life, although the old connection is still open', () =>
+    simulate({ seed: 1, realistic: true }, async (net) => {
+      const [a, b] = await members(2, { net })
+      b.node.stall(600_000)
+      const transport = net.transport({
+        id: b.node.id,
+        address: simAddress('other-host'),
+        join: [a.node.address],
+      })
+      const next = createPubSub(await createTracker({ transport, clock: net.clock, random: net.random }))
+      next.publish(TOPIC, 1)
+      await net.until('the message arrives', 20_000, () => a.seen.length === 2)
+      expect(a.seen).toEqual([`gap ${b.node.id}`, 1])
+    }))
+
+  it('a sender that is never ready repeats no message to a member that it has purged', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const [a, b, ...far] = await cluster(5, { net, permdownPeriodMs: 40_000 })
+      const receiver = listen(b!)
+      await net.settle(receiver.pubsub.whenReady())
+      vi.spyOn(internalsOf(a!.tracker).readiness, 'wait').mockReturnValue(new Promise(() => undefined))
+      publishAll(listen(a!), [1])
+      await net.run(1_000)
+      net.partition(b!, [a!, ...far])
+      await net.run(60_000)
+      net.heal()
+      await net.run(120_000)
+      expect(receiver.pubsub.members).toEqual([a!.id])
+      expect(receiver.seen.filter((each) => each === 1)).toEqual([1])
+    }))
 
   it('a gap without a listener is logged, and a flood of them only once', () =>
     simulate({ seed: 1 }, async (net) => {

@@ -65,6 +65,25 @@ it('a pair that cannot connect is a problem and a finding, until it can', () =>
     expect(await findings()).toEqual([])
   }))
 
+it('members find each other again when a firewall opens after a day', () =>
+  simulate({ seed: 1, realistic: true, record: [] }, async (net) => {
+    net.partition(simAddress('b'), simAddress('c'))
+    const quiet = {
+      broadcastPeriodMs: 60_000,
+      downPeriodMs: 600_000,
+      probePeriodMs: 60_000,
+      maxSilentPeriods: 2,
+    }
+    const [, b, c] = await cluster(3, { net, seeds: 1, formWithinMs: 600_000, ...quiet })
+    await net.run(12 * 3_600_000)
+    const [sender, receiver] = [listen(b!), listen(c!)]
+    await net.run(12 * 3_600_000)
+    net.heal()
+    publishAll(sender, [1])
+    await net.run(40_000)
+    expect(receiver.seen).toEqual([1])
+  }))
+
 it('a frozen member is no such problem', () =>
   simulate({ seed: 1, realistic: true }, async (net) => {
     const all = await members(3, { net })

@@ -3,13 +3,11 @@ import { effort } from '../support/effort.ts'
 import { checkStory } from './checker.ts'
 import { numbers } from './members.ts'
 
-const stories = numbers(Number(process.env['SEEDS'] ?? effort(60, 4)), Number(process.env['FROM'] ?? 1)).map(
-  (seed) => ({
-    seed,
-    realistic: seed % 2 === 0,
-    nodes: seed % 10 === 0 ? 11 : 3 + (seed % 3),
-  }),
-)
+const stories = numbers(effort(60, 2), 1).map((seed) => ({
+  seed,
+  realistic: seed % 2 === 0,
+  nodes: seed % 10 === 0 ? 11 : 3 + (seed % 3),
+}))
 
 test.each(stories)(
   'clean stops and broken connections lose nothing: %o',

@@ -149,7 +149,10 @@ export class DialScheduler implements Links {
     if (this.#needed.symmetricDifference(before).size === 0) return
     for (const id of this.#needed.difference(before)) {
       const peer = this.#peers.get(id)
-      if (peer !== undefined && !peer.isBusy) this.#dialSoon(peer)
+      if (peer === undefined || peer.isBusy) continue
+      // Its back-off may have grown to hours.
+      peer.failures = 0
+      this.#dialSoon(peer)
     }
     this.#chooseSoon()
   }
@@ -367,7 +370,7 @@ export class DialScheduler implements Links {
 
   #failed(target: OwnTarget): void {
     const isPeer = this.#peers.get(target.where) === target
-    const isUnproven = isPeer && !this.#rules.wasConnected(target.where)
+    const isUnproven = isPeer && !this.#rules.wasConnected(target.where) && !this.#needed.has(target.where)
     const waitMs = this.#backoffMs(this.#canWait(target) ? Infinity : target.failures)
     target.failures += 1
     const extra = isUnproven && this.#rules.isFree !== true ? target.failures - MAX_UNPROVEN_FAILURES : 0

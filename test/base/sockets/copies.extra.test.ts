@@ -25,6 +25,24 @@ async function twoCopies(version = LIBRARY_VERSION) {
     const thrown = async (work) => { try { await work() } catch (error) { return error } }`
 }
 
+test('the pubsubs of two copies share one node', async () => {
+  const result = await resultOf(`${await twoCopies()}
+    const other = await one.createRegistry({ join: registry.addresses })
+    const [first, second] = [await import('rollcall/pubsub'), await load('pubsub/')]
+    const all = [first.createPubSub(registry, { publishOnly: true }), second.createPubSub(registry), second.createPubSub(other)]
+    const [seen, until] = [[], new two.Monitor()]
+    for (const pubsub of all.slice(1)) pubsub.subscribe('room', ({ payload }) => seen.push(payload), { until })
+    await Promise.all(all.map((pubsub) => pubsub.whenReady()))
+    for (const [number, pubsub] of [...all, all[0]].entries()) {
+      if (number === 3) until.close()
+      pubsub.publish('room', number)
+      await pubsub.flush()
+    }
+    await other.close()
+    console.log(JSON.stringify(seen))`)
+  expect(result).toEqual([0, 0, 1, 1, 2, 2])
+})
+
 test('objects and errors of a second copy work', async () => {
   const result = await resultOf(`${await twoCopies()}
     const monitor = new two.Monitor()

@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { createRegistry } from '../../../src/index.ts'
 import { createPubSub } from '../../../src/pubsub/index.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
+import { waitFor } from '../../support/wait-for.ts'
 import { numbers, TOPIC } from '../members.ts'
 
 async function start(join: readonly string[] = []) {
@@ -23,3 +24,20 @@ test('a node that publishes a burst and closes at once delivers all of it', asyn
   await brief.registry.close()
   for (const { seen } of [a, b, brief]) expect(seen).toEqual(payloads)
 }, 30_000)
+
+test('endless publishing leaves the event loop its turns', async () => {
+  const { registry, pubsub, seen } = await start()
+  pubsub.subscribe(TOPIC, () => pubsub.publish(TOPIC, 0))
+  for (const number of numbers(5_000)) pubsub.publish(TOPIC, number)
+  await waitFor(() => expect(seen.length).toBeGreaterThan(20_000))
+  await pubsub.close()
+  expect(seen.slice(0, 5_000)).toEqual(numbers(5_000))
+
+  const unheard = createPubSub(registry, { name: 'nobody listens', publishOnly: true })
+  await unheard.whenReady()
+  const timeout = AbortSignal.timeout(1)
+  while (!timeout.aborted) {
+    unheard.publish(TOPIC, 0)
+    await unheard.flush()
+  }
+})

@@ -1,52 +1,17 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
+import { connect, createServer, type AddressInfo } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Monitor } from '../../../src/index.ts'
+import { linkTo } from '../../support/slow-link.ts'
 import { portOf, startRegistry } from './dialling/started-registries.ts'
 import { endpointOf } from '../../../src/transports/libp2p/addresses.ts'
 import { createV2, Recorder, until } from './harness.ts'
 import { internalsOf } from '../../../src/tracker/internals.ts'
 
-const PACKET_BYTES = 1_400
 /** Nothing listens there, so the nodes find no way around the link. */
 const advertise = '127.0.0.1:1'
-
-/** A link to a port. All connections share its bandwidth, and its queue has no limit. */
-async function linkTo(port: number, bytesPerMs: number, roundTripMs: number) {
-  const sockets: Socket[] = []
-  const [up, down] = [
-    { freeAt: 0, bytes: 0 },
-    { freeAt: 0, bytes: 0 },
-  ]
-  const carry = (from: Socket, to: Socket, way: typeof up): void => {
-    const packets: Buffer[] = []
-    sockets.push(from.setNoDelay())
-    from.on('error', () => undefined).on('close', () => to.destroy())
-    from.on('data', (data: Buffer) => {
-      for (let at = 0; at < data.length; at += PACKET_BYTES) {
-        const packet = data.subarray(at, at + PACKET_BYTES)
-        packets.push(packet)
-        way.bytes += packet.length
-        way.freeAt = Math.max(way.freeAt, performance.now()) + packet.length / bytesPerMs
-        setTimeout(
-          () => to.write(packets.shift()!),
-          Math.max(0, way.freeAt + roundTripMs / 2 - performance.now()),
-        )
-      }
-    })
-  }
-  const server = createServer((near) => {
-    const far = connect(port, '127.0.0.1')
-    carry(near, far, up)
-    carry(far, near, down)
-  })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  onTestFinished(() => void server.close())
-  const reset = (): void => sockets.splice(0).forEach((socket) => socket.destroy())
-  return { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, down, reset }
-}
 
 test('a state crosses 256 kbit/s with a round trip of 300 ms once, although each message takes longer than syncTimeoutMs', async () => {
   const options = { syncTimeoutMs: 1_900 }

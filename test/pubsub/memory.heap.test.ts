@@ -1,0 +1,117 @@
+import { expect, test } from 'vitest'
+import { Monitor } from '../../src/index.ts'
+import { createPubSub } from '../../src/pubsub/index.ts'
+import { cluster, simulate, type SimNode } from '../../src/testing/index.ts'
+import { heapGrowth, heapUsed } from '../support/heap-used.ts'
+import { startCpuStopwatch } from '../support/stopwatch.ts'
+import { members, numbers, TOPIC } from './members.ts'
+
+const MIB = 1024 * 1024
+const quiet = { seed: 1, record: [], logLimit: 1 }
+const memoryUsed = async (): Promise<number> => (await heapUsed()) + process.memoryUsage().arrayBuffers
+
+test.each([
+  ['for all', 1_000, 200],
+  ['for it, between those for another', 10, 400],
+])(
+  'a member that is frozen for a minute costs bounded memory, and gets a gap: messages %s',
+  (kind, bytes, perStep) =>
+    simulate(quiet, async (net) => {
+      const [a, b, c] = await members(3, { net }, { maxQueueBytes: 8 * MIB })
+      const before = await memoryUsed()
+      b.node.stall(60_000)
+      const grown: number[] = []
+      for (let step = 1; step <= 590; step++) {
+        for (let n = 0; n < perStep; n++)
+          a.pubsub.publish('bulk', 'x'.repeat(bytes), {
+            to: kind === 'for all' ? undefined : (n % 2 ? b : c).node.id,
+          })
+        await net.run(100)
+        if (step === 200 || step === 590) grown.push((await memoryUsed()) - before)
+      }
+      expect(grown[0]).toBeGreaterThan(4 * MIB)
+      expect(grown[0]).toBeLessThan(12 * MIB)
+      // By then it is down.
+      expect(grown[1]).toBeLessThan(4 * MIB)
+      await net.run(10_000)
+      a.pubsub.publish(TOPIC, 1)
+      await net.run(100)
+      expect([b.seen.at(-2), b.seen.at(-1), c.seen]).toEqual([`gap ${a.node.id}`, 1, [`gap ${b.node.id}`, 1]])
+    }),
+  120_000,
+)
+
+test.each([
+  ['one topic', () => TOPIC],
+  ['a topic each', (number: number) => `user:${number}`],
+])(
+  '100,000 subscriptions cost no more for each than 10,000: %s',
+  (_, topicOf) =>
+    simulate(quiet, async (net) => {
+      const [a, b] = await members(2, { net })
+      const costOf = async (count: number) => {
+        const [monitors, topics] = [numbers(count).map(() => new Monitor()), numbers(count).map(topicOf)]
+        let calls = 0
+        const [heap, beats] = [await heapUsed(), b.node.tracker.diagnostics().self.version]
+        const subscribing = startCpuStopwatch()
+        for (const [at, until] of monitors.entries())
+          b.pubsub.subscribe(topics[at]!, () => calls++, { until })
+        const subscribeMs = subscribing()
+        const bytes = (await heapUsed()) - heap
+        const rest = startCpuStopwatch()
+        for (const topic of new Set(topics)) a.pubsub.publish(topic, 0)
+        await net.settle(a.pubsub.flush())
+        for (const monitor of monitors) monitor.close()
+        expect([calls, b.node.tracker.diagnostics().self.version]).toEqual([count, beats])
+        return { ms: (subscribeMs + rest()) / count, bytes: bytes / count }
+      }
+      await costOf(10_000)
+      const [few, many] = [await costOf(10_000), await costOf(100_000)]
+      expect(many.bytes).toBeLessThan(1.1 * few.bytes)
+      // Caches and the collector favour few objects. Work that grew with their number would be ten times as much.
+      expect(many.ms).toBeLessThan(4 * few.ms)
+    }),
+  120_000,
+)
+
+test(
+  '100,000 subscriptions, flushes and refused payloads leave nothing behind',
+  () =>
+    simulate(quiet, async (net) => {
+      const [a, b] = await members(2, { net })
+      using until = new Monitor()
+      let round = 0
+      const growth = await heapGrowth(MIB, async () => {
+        for (const end = round + 100_000; round < end; round++) {
+          b.pubsub.subscribe(`user:${round}`, () => undefined, { until })()
+          a.pubsub.publish(`user:${round}`, round, { to: round % 2 ? `node ${round}` : undefined })
+          void a.pubsub.flush()
+          expect(() => a.pubsub.publish(TOPIC, NaN)).toThrow()
+          if (round % 100 === 99) await net.run(20)
+        }
+      })
+      expect(growth).toBeLessThan(MIB)
+    }),
+  120_000,
+)
+
+test(
+  'pubsubs that come and go, and streams that break, leave nothing behind',
+  () =>
+    simulate(quiet, async (net) => {
+      const [a, b] = (await cluster(2, { net, maxLogWrites: 100, logger: false })) as [SimNode, SimNode]
+      const other = createPubSub(b.tracker)
+      const growth = await heapGrowth(MIB, async () => {
+        for (let round = 0; round < 2_000; round++) {
+          const pubsub = createPubSub(a.tracker, round % 2 ? { name: `${round}` } : {})
+          pubsub.publish(TOPIC, round)
+          if (round % 10 === 0) a.transport.sever(b.id)
+          await net.settle(pubsub.close())
+        }
+        await net.run(60_000)
+      })
+      expect(growth).toBeLessThan(MIB)
+      expect(other.members).toEqual([])
+    }),
+  120_000,
+)
