@@ -7,7 +7,7 @@ import { Patience } from './patience.ts'
 import { MAX_RECORD_BYTES } from './records.ts'
 import { Source, type Audience } from './source.ts'
 
-/** Slow listeners can keep a receipt back for longer than the sender waits. So it is told of their progress this often, ms. */
+/** Slow listeners, or a link that has become slow, can keep a receipt back for longer than the sender waits. So it is told of their progress this often, ms. */
 const PROGRESS_MS = 1_000
 const GIVEN_UP = new Error('the receiver has given up this stream')
 
@@ -164,7 +164,7 @@ export class Inbox {
           if (clock.now() - toldAt > PROGRESS_MS) await tell(true)
         }
       }
-      if (ask) await tell(false)
+      if (ask || clock.now() - toldAt > PROGRESS_MS) await tell(!ask)
     }
   }
 }

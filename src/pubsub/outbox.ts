@@ -75,8 +75,8 @@ export class Outbox {
   /** Asks for a receipt, which frees the queue. Replaces a stream that answers nothing, although its connection stays. */
   tick(): void {
     const { broadcastPeriodMs, downPeriodMs } = this.#local.options
-    this.#writer?.write(true)
     const isOwed = this.isMissing || this.#queue.first < this.#queue.end
+    if (isOwed) this.#writer?.write(true)
     this.#silentMs = isOwed && this.#opening !== undefined ? this.#silentMs + broadcastPeriodMs : 0
     if (this.#silentMs > Math.max(downPeriodMs, 2 * PATIENCE_MS)) this.#reopen()
   }

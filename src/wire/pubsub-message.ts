@@ -3,7 +3,7 @@ import { decodeBytes } from './check.ts'
 import { encodeBytes } from './encode.ts'
 import { PubSubMessage as WirePubSubMessage } from './generated/rollcall.ts'
 
-export type { PubSubHello, PubSubPiece } from './generated/rollcall.ts'
+export type { PubSubHello } from './generated/rollcall.ts'
 
 /** One message of a pubsub stream. `rollcall.proto` describes the kinds. */
 export type PubSubMessage = NonNullable<WirePubSubMessage['kind']>

@@ -2,10 +2,12 @@ import type { IncomingMessage } from 'node:http'
 import { Readable } from 'node:stream'
 import { readBody } from '../../src/http/requests/body.ts'
 import { readQueryString } from '../../src/http/requests/query-string.ts'
+import { draftOf, endOfRecord, readRecord, writeRecord } from '../../src/pubsub/records.ts'
 import { FramedChannel } from '../../src/transports/libp2p/channels/framed-channel.ts'
 import { decodeGossip } from '../../src/wire/gossip.ts'
 import { WIRE_LIMITS } from '../../src/wire/limits.ts'
 import { decodeProbeMessage } from '../../src/wire/probe-message.ts'
+import { decodePubSubMessage, encodePubSubMessage } from '../../src/wire/pubsub-message.ts'
 import { decodeSyncMessage } from '../../src/wire/sync-message.ts'
 import { decodeViewMessage } from '../../src/wire/view-message.ts'
 import { messagesOf } from './messages.ts'
@@ -28,6 +30,7 @@ export const PARSERS: Readonly<Record<string, Target>> = {
   sync: { inputs: sync, read: (bytes) => decodeSyncMessage(bytes, WIRE_LIMITS) },
   probe: { inputs: probe, read: decodeProbeMessage },
   view: { inputs: view, read: decodeViewMessage },
+  pubsub: { inputs: [publishedPiece()], read: readPublished },
   findings: { inputs: [SAMPLE_VIEW], read: examineView },
   framing: { inputs: [framed(sync), framed(probe)], read: readFrames },
   query: {
@@ -43,6 +46,25 @@ export const PARSERS: Readonly<Record<string, Target>> = {
       return readBody(request as unknown as IncomingMessage, 100_000, () => undefined)
     },
   },
+}
+
+function publishedPiece(): Uint8Array {
+  const records = Buffer.alloc(1_000)
+  const drafts = [{ text: 'größe' }, Buffer.of(1, 2)].map((payload) => draftOf('room', 'message', payload))
+  const data = records.subarray(
+    0,
+    drafts.reduce((at, draft) => writeRecord(draft, records, at), 0),
+  )
+  return encodePubSubMessage({ $case: 'piece', value: { first: 7, data, more: false, ask: true } })
+}
+
+function readPublished(bytes: Uint8Array): void {
+  const message = decodePubSubMessage(bytes)
+  const records = Buffer.from(message?.$case === 'piece' ? message.value.data : [])
+  for (let at = 0, end; at < records.length; at = end) {
+    end = endOfRecord(records, at)
+    JSON.parse(readRecord(records, at, 'b', { has: () => true })!.json)
+  }
 }
 
 /** Messages in the format of a stream: each one follows its length, and the end mark comes last. */

@@ -241,6 +241,19 @@ describe('M4: a slow member delays nobody else', () => {
       expect(b.seen.slice(1)).toEqual(numbers(20_000))
     }))
 
+  it('flush waits for a member whose link has suddenly become slow', () =>
+    simulate({ seed: 1, windowBytes: 16_000_000 }, async (net) => {
+      const [a, b] = await members(2, { net })
+      const burst = (count: number): Promise<void> => {
+        for (let n = 0; n < count; n++) a.pubsub.publish(TOPIC, new Uint8Array(100_000))
+        return net.settle(a.pubsub.flush())
+      }
+      await burst(100)
+      net.setFaults(a.node, b.node, { bytesPerSecond: 100_000 })
+      await burst(20)
+      expect(b.seen).toHaveLength(120)
+    }))
+
   it('flush and a stop end on a node that finds no seed', () =>
     simulate({ seed: 1 }, async (net) => {
       const alone = listen(await SimNode.start({ net, name: 'a', join: [simAddress('nobody')], options: {} }))

@@ -14,6 +14,8 @@ export function channelTests(fixture: Fixture): void {
         [b, a, 'probe'],
         [a, b, 'view'],
         [b, a, 'view'],
+        [a, b, 'pubsub'],
+        [b, a, 'pubsub'],
       ] as const) {
         const [near, far] = await channel(from, to, purpose)
         const echo = (async () => {
