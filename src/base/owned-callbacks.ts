@@ -12,12 +12,12 @@ export interface CallbackOwner {
 /** All copies of the package share it. */
 const OWNER = Symbol.for('rollcall.callbackOwner')
 
-/** Gives an owner to a function, or to all functions with this prototype. */
+/** Gives an owner to a function, or to all values with this prototype. */
 export const setOwner = (target: object, owner: CallbackOwner): void =>
   void Object.defineProperty(target, OWNER, { value: owner })
 
-const ownerOf = (callback: unknown): CallbackOwner | undefined =>
-  (callback as { readonly [OWNER]?: CallbackOwner } | undefined)?.[OWNER]
+export const ownerOf = (value: unknown): CallbackOwner | undefined =>
+  (value as { readonly [OWNER]?: CallbackOwner } | undefined)?.[OWNER]
 
 /** The functions that an owner has just passed as arguments. */
 const handedOver = new Map<unknown, CallbackOwner>()

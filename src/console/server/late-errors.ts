@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { currentContext, type Context } from '../../base/context.ts'
-import type { CallbackOwner } from '../../base/owned-callbacks.ts'
+import { ownerOf, type CallbackOwner } from '../../base/owned-callbacks.ts'
 
 let owners: AsyncLocalStorage<CallbackOwner> | undefined
 
@@ -18,9 +18,12 @@ function divertRejections(): AsyncLocalStorage<CallbackOwner> {
   const storage = new AsyncLocalStorage<CallbackOwner>()
   const emit = Reflect.get(process, 'emit') as (...args: unknown[]) => boolean
   Reflect.set(process, 'emit', function (this: unknown, ...args: unknown[]): boolean {
-    const owner = args[0] === 'unhandledRejection' ? storage.getStore() : undefined
-    if (owner === undefined) return emit.apply(this, args)
-    owner.report(args[1])
+    const [event, reason, promise] = args
+    const owner = event === 'unhandledRejection' ? storage.getStore() : undefined
+    // A function of the program that was called at the prompt may have started a server, whose errors are the program's.
+    if (owner === undefined || (owner.hasLeft && (ownerOf(promise) ?? ownerOf(reason)) === undefined))
+      return emit.apply(this, args)
+    owner.report(reason)
     return true
   })
   return storage

@@ -56,6 +56,26 @@ onShell('the listeners of the program get its own errors, and none of the consol
   await waitFor(() => expect(host.out()).toBe('open\nunhandledRejection a\nuncaughtException b\n'))
 })
 
+onShell(
+  'after a visit, the program gets the rejections of its own code, also if the console has started it',
+  async () => {
+    const setUp = `process.on('unhandledRejection', ({ message }) => console.log(message))
+    const later = Promise.withResolvers()
+    Object.assign(globalThis, { later, restart: () => void later.promise.then(() => { throw new Error('a bug') }) })`
+    const host = await startHost(undefined, setUp)
+    const typed = [
+      'later.promise.then(() => typo())',
+      '(async () => { await later.promise; JSON.parse("") })()',
+      '(async () => { await later.promise; new URL("") })()',
+      'restart()',
+    ]
+    await runLines(host.path, typed.map((line) => `void ${line}\n`).join(''))
+    host.type('later.resolve()')
+    await waitFor(() => expect(host.out()).toBe('open\na bug\n'))
+    await waitFor(() => expect(host.errors()).toMatch('typo is not defined'))
+  },
+)
+
 onShell('after a visit, a crash still writes a report', async () => {
   const host = await startHost((folder) => ['--report-uncaught-exception', `--report-dir=${folder}`])
   const reports = async () => (await readdir(host.folder)).filter((name) => name.startsWith('report.'))

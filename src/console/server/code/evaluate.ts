@@ -51,9 +51,10 @@ export class Evaluator {
     }
     // A constant is much faster than a property of the context.
     this.#declareConstants({ [HELPERS]: helpers })
-    // Each function that is typed in this session inherits from this prototype.
-    const prototype = runInContext('Function.prototype', context) as object
-    setOwner(prototype, this.#owner)
+    // Each function, promise and error that is typed in this session inherits from one of these prototypes.
+    const prototypeOf = (name: string): object => runInContext(`${name}.prototype`, context) as object
+    for (const name of ['Function', 'Promise', 'Error']) setOwner(prototypeOf(name), this.#owner)
+    const prototype = prototypeOf('Function')
     // The source may run where there are no helpers, for example in a worker.
     prototype.toString = function (this: unknown): string {
       return withoutInsertions(Function.prototype.toString.call(this))
