@@ -144,6 +144,13 @@ async function buildTypes() {
     const types = posix.relative(dirname(name), `cjs/${source}.js`)
     await writeFile(`dist/${name}.d.ts`, `export * from './${types}'\n`.replace('./../', '../'))
   }
+  // The public types reach those of the messages, but not their encoders, whose package users do not have.
+  const messages = 'dist/cjs/wire/generated/rollcall.d.ts'
+  const withoutImport = (await readFile(messages, 'utf8')).replace(
+    /^import .*/,
+    'type BinaryReader = unknown; type BinaryWriter = unknown;',
+  )
+  await writeFile(messages, withoutImport)
   // partysocket has a class for each kind of module, and the two do not fit each other. So these types exist twice.
   const browser = await readFile('dist/cjs/presence/browser/follow.d.ts', 'utf8')
   await writeFile(

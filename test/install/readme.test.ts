@@ -49,7 +49,7 @@ test.each([
   const [folder, PATH] = [await emptyFolder(), await pathWith(manager)]
   const env = { PATH, checkout: resolve('.'), tarball: await pack(), ...settings }
   expect(await shell(folder, `exec 2>&1\n${commandsWith(line)}`, env)).not.toMatch(/npm warn install-scripts/)
-  if (manager !== 'pnpm') expect(await shell(folder, 'ls node_modules')).toBe('rollcall\nundici')
+  if (manager !== 'pnpm') expect(await shell(folder, 'ls node_modules')).toBe('@types\nrollcall\nundici')
   const command = manager === 'pnpm' ? 'pnpm exec rollcall' : 'npx --no -- rollcall'
   expect(await shell(folder, `${command} --help`, env)).toContain('rollcall')
 
