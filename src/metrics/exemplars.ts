@@ -39,8 +39,7 @@ export class Exemplars {
 
   /** A metric has counted an event about this instance or node. */
   note(metric: ExemplarMetric, about: Instance | NodeInfo, reason?: string): void {
-    let byReason = this.#last.get(metric)
-    if (byReason === undefined) this.#last.set(metric, (byReason = new Map<string | undefined, LastEvent>()))
+    const byReason = this.#last.getOrInsertComputed(metric, () => new Map())
     byReason.set(reason, { about, revision: this.#registry.revision, at: systemClock.wallNow() })
   }
 

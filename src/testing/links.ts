@@ -175,11 +175,7 @@ export class Links {
   }
 
   #link(from: string, to: string): Link {
-    let links = this.#links.get(from)
-    if (links === undefined) {
-      links = new Map()
-      this.#links.set(from, links)
-    }
+    const links = this.#links.getOrInsertComputed(from, () => new Map<string, Link>())
     let link = links.get(to)
     if (link === undefined) {
       const own = this.#faults.get(keyOf(from, to))

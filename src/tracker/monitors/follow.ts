@@ -43,11 +43,7 @@ export function isFollowable(source: unknown): source is Followable {
  * without keeping them alive.
  */
 export function follow(source: Followable, onEnd: OnEnd): () => void {
-  let followers = followersOf.get(source)
-  if (followers === undefined) {
-    followers = startFollowing(source)
-    followersOf.set(source, followers)
-  }
+  const followers = followersOf.getOrInsertComputed(source, startFollowing)
   const key = Symbol('follower')
   followers.onEnds.set(key, onEnd)
   return unfollower(new WeakRef(source), key)

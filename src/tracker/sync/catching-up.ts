@@ -98,9 +98,7 @@ export class CatchingUp {
     if (known.isBehind(node)) return false
     if (known.membership.get(node)?.doubt.tooSilentAt !== undefined && !syncer.hasMetPausedPeer) return true
     const now = this.#options.clock.now()
-    const since = this.#hiddenSince.get(node) ?? now
-    this.#hiddenSince.set(node, since)
-    return now >= since + MAX_WAIT_MS
+    return now >= this.#hiddenSince.getOrInsert(node, now) + MAX_WAIT_MS
   }
 
   /** The first node to answer may be a newcomer too. Then the other seeds get some seconds. */

@@ -45,8 +45,7 @@ export class Look {
     for (const viewer of views) {
       this.#views.set(viewer.id, viewer)
       for (const row of viewer.nodes) {
-        const opinions = this.#opinions.get(row.id) ?? new Map<NodeId, Opinion>()
-        this.#opinions.set(row.id, opinions.set(viewer.id, { viewer, row }))
+        this.#opinions.getOrInsertComputed(row.id, () => new Map()).set(viewer.id, { viewer, row })
       }
     }
   }
@@ -84,12 +83,5 @@ export const lasting = (earlier: Look, later: Look, holds: (view: ExaminedNode) 
 
 /** The items by key, the largest group first. */
 export function groupBy<Item, Key>(items: readonly Item[], keyOf: (item: Item) => Key): [Key, Item[]][] {
-  const groups = new Map<Key, Item[]>()
-  for (const item of items) {
-    const key = keyOf(item)
-    const group = groups.get(key)
-    if (group === undefined) groups.set(key, [item])
-    else group.push(item)
-  }
-  return [...groups].sort(([, a], [, b]) => b.length - a.length)
+  return [...Map.groupBy(items, keyOf)].sort(([, a], [, b]) => b.length - a.length)
 }

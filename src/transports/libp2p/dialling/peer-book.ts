@@ -50,12 +50,13 @@ export class PeerBook {
   }
 
   #record(peer: NodeId): PeerRecord {
-    let record = this.#records.get(peer)
-    if (record === undefined) {
-      record = { learned: undefined, source: undefined, identified: [], proven: new Set(), hosts: new Set() }
-      this.#records.set(peer, record)
-    }
-    return record
+    return this.#records.getOrInsertComputed(peer, () => ({
+      learned: undefined,
+      source: undefined,
+      identified: [],
+      proven: new Set(),
+      hosts: new Set(),
+    }))
   }
 
   /**
@@ -191,11 +192,8 @@ export class PeerBook {
   byAddress(): ReadonlyMap<string, readonly NodeId[]> {
     const found = new Map<string, NodeId[]>()
     for (const [peer, { learned, identified, proven }] of this.#records) {
-      for (const address of new Set([...proven, ...(learned ?? identified)])) {
-        const others = found.get(address)
-        if (others === undefined) found.set(address, [peer])
-        else others.push(peer)
-      }
+      for (const address of new Set([...proven, ...(learned ?? identified)]))
+        found.getOrInsert(address, []).push(peer)
     }
     return found
   }

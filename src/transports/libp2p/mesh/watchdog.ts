@@ -86,13 +86,12 @@ export class Watchdog {
     const neighbours = new Set(this.#rules.neighbours())
     for (const peer of this.#watched.keys()) if (!neighbours.has(peer)) this.#reset(peer)
     for (const peer of neighbours) {
-      const watched = this.#watched.get(peer) ?? {
+      const watched = this.#watched.getOrInsert(peer, {
         failedChecks: 0,
         route: undefined,
         indirectChecks: 0,
         maxIndirect: FIRST_MAX_INDIRECT,
-      }
-      this.#watched.set(peer, watched)
+      })
       watched.failedChecks = this.#rules.isHealthy(peer) ? 0 : watched.failedChecks + 1
       if (watched.route === 'indirect') watched.indirectChecks += 1
       if (watched.route === 'direct') watched.indirectChecks = 0

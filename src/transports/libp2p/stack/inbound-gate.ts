@@ -41,6 +41,8 @@ const OLDEST_EVERY = 4
 /** Time in which closed connections are counted before they are reported. */
 const REPORT_AFTER_MS = 1_000
 
+const newHost = (): Host => ({ waiting: [], pending: new Map(), next: undefined, admitted: 0, closed: 0 })
+
 const keyOf = (host = '', port = 0): string => `${host.replace(/^::ffff:(?=\d+\.)/, '')} ${String(port)}`
 
 /**
@@ -104,7 +106,7 @@ export class InboundGate {
     const { socket } = guest
     this.arrivals++
     const network = networkOf(socket.remoteAddress ?? '')
-    const host = this.#hostOf(network)
+    const host = this.#hosts.getOrInsertComputed(network, newHost)
     const key = keyOf(socket.remoteAddress, socket.remotePort)
     // A reset while nobody else listens would otherwise be an uncaught error.
     socket.on('error', () => undefined)
@@ -115,14 +117,6 @@ export class InboundGate {
     host.waiting.push(guest)
     if (host.waiting.length > MAX_WAITING) this.#close(network, host, host.waiting.shift()?.socket)
     if (host.next === undefined) this.#admitNext(network, host)
-  }
-
-  #hostOf(network: string): Host {
-    const known = this.#hosts.get(network)
-    if (known !== undefined) return known
-    const host: Host = { waiting: [], pending: new Map(), next: undefined, admitted: 0, closed: 0 }
-    this.#hosts.set(network, host)
-    return host
   }
 
   /**

@@ -39,19 +39,12 @@ export class Keys {
 
   /** Whether the node signed the text. False for an id without an Ed25519 key. */
   verify(node: NodeId, text: string, signature: string): boolean {
-    const key = this.#publicKeyOf(node)
+    const key = this.#publicKeys.getOrInsertComputed(node, publicKeyOf)
     return key !== undefined && verify(null, this.#bytes(text), key, Buffer.from(signature, 'base64'))
   }
 
   #bytes(text: string): Uint8Array {
     return Buffer.from(this.#context + text)
-  }
-
-  #publicKeyOf(node: NodeId): KeyObject | undefined {
-    if (this.#publicKeys.has(node)) return this.#publicKeys.get(node)
-    const key = publicKeyOf(node)
-    this.#publicKeys.set(node, key)
-    return key
   }
 }
 

@@ -48,17 +48,17 @@ export function limitBacklog(pubsub: PubsubLike, askReceipt: (peer: NodeId) => P
   const queues = new WeakMap<object, GossipQueue<Message>>()
   const queueOf = (peer: NodeId, stream: OutboundLike): GossipQueue<Message> => {
     const isCurrent = (): boolean => pubsub.streamsOutbound?.get(peer) === stream
-    const queue =
-      queues.get(stream) ??
-      new GossipQueue<Message>(backgroundClock, {
-        send: (message) => {
-          if (isCurrent()) sendRpc(peer, { subscriptions: [], messages: [message] })
-        },
-        drained: () => drained(stream),
-        askReceipt: async () => isCurrent() && askReceipt(peer),
-      })
-    queues.set(stream, queue)
-    return queue
+    return queues.getOrInsertComputed(
+      stream,
+      () =>
+        new GossipQueue<Message>(backgroundClock, {
+          send: (message) => {
+            if (isCurrent()) sendRpc(peer, { subscriptions: [], messages: [message] })
+          },
+          drained: () => drained(stream),
+          askReceipt: async () => isCurrent() && askReceipt(peer),
+        }),
+    )
   }
   const currentQueueOf = (peer: NodeId): GossipQueue<Message> | undefined => {
     const stream = pubsub.streamsOutbound?.get(peer)
