@@ -76,10 +76,13 @@ async function buildWithLicences({ plugins, ...options }) {
   await build({ ...shared, ...options, plugins: [...plugins, license({ thirdParty })] })
   // Most packages of libp2p name this licence, but have no file with its text. TypeScript has one.
   const apache = await readFile(locate('typescript/LICENSE.txt'), 'utf8')
-  await appendFile(
-    licences,
-    `\n\n---\n\nThe text of Apache-2.0, for each package above that names it:\n\n${apache}`,
-  )
+  // Protobuf has its second licence only in the head of one file.
+  const varint = await readFile(resolve(dirname(locate('@bufbuild/protobuf/wire')), 'varint.js'), 'utf8')
+  const texts = [
+    `The text of Apache-2.0, for each package above that names it:\n\n${apache}`,
+    `The text of BSD-3-Clause for @bufbuild/protobuf:\n\n${/^(?:\/\/.*\n)+/m.exec(varint)[0]}`,
+  ]
+  await appendFile(licences, texts.map((text) => `\n\n---\n\n${text}`).join(''))
 }
 
 /**

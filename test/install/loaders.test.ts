@@ -146,7 +146,9 @@ test.each(['dist', 'dist/cjs'])('%s has the licence of what it inlines', async (
   expect(text).toContain('Name: @libp2p/noise\n')
   // The file has the text of Apache-2.0 once, for all packages that have none of their own.
   const bare = text.split('\n---\n\nName: ').filter((each) => !each.includes('License Text'))
-  expect(bare.filter((each) => !/^License: Apache-2\.0(?: OR MIT)?$/m.test(each))).toEqual([])
+  const others = bare.filter((each) => !/^License: Apache-2\.0(?: OR MIT)?$/m.test(each))
+  expect(others.map((each) => each.split('\n')[0])).toEqual(['@bufbuild/protobuf'])
+  expect(text).toMatch(/for @bufbuild\/protobuf:\n\n.*Google[^]*POSSIBILITY OF SUCH DAMAGE/)
 })
 
 test.each(['dist', 'dist/cjs'])(
