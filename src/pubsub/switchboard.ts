@@ -19,6 +19,7 @@ import type { Sender } from './sender.ts'
 const UNREACHED_MS = 10_000
 const MAX_NAMES = MAX_PUBSUB_ENDS / 2
 const REFUSED = new Error('this node does not take the stream')
+const BROKEN_RULES: ReadonlySet<string> = new Set(['ROLLCALL_FRAME_INVALID', 'ROLLCALL_FRAME_LIMIT'])
 
 /** All pubsubs of one node. It announces their ends, follows those of other nodes, and leads each stream to its receiver. */
 export class Switchboard implements PubSubDriver, Board {
@@ -90,7 +91,7 @@ export class Switchboard implements PubSubDriver, Board {
       () => channel.abort(REFUSED),
       (error: unknown) => {
         channel.abort(toError(error))
-        if (error instanceof RollcallError && error.code.startsWith('ROLLCALL_FRAME_'))
+        if (error instanceof RollcallError && BROKEN_RULES.has(error.code))
           this.local.pubsub.parts.report('rejected', { from: peer, code: error.code, message: error.message })
       },
     )
