@@ -1,4 +1,3 @@
-import { generateKeyPairSync, sign } from 'node:crypto'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { expect, onTestFinished, test } from 'vitest'
@@ -10,6 +9,8 @@ import { launch, skipReason } from '../page/browser/browser.ts'
 import { CLUSTER } from '../support/cluster-name.ts'
 import { startStopwatch } from '../support/stopwatch.ts'
 import { Run } from './run.ts'
+
+const GAP = 'Some messages may be missing'
 
 async function startServer(env: Record<string, string> = {}) {
   const run = new Run('chat/server.ts', [], { ROLLCALL_CLUSTER: CLUSTER, ...env })
@@ -33,8 +34,7 @@ async function startChat() {
 }
 
 type ToPage =
-  | { event: 'message'; payload: { from: string; to?: string; text: string } }
-  | { event: 'undelivered'; payload: { reason: string; text: string } }
+  | { event: 'message'; payload: { from?: string; to?: string; text: string } }
   | { event: 'presence_state'; payload: PresenceState }
   | { event: 'presence_diff'; payload: { joins: PresenceState } }
 
@@ -48,8 +48,8 @@ async function openTab(url: string, user: string) {
     Object.values(users).flatMap(({ metas }) => metas.map((meta) => meta.phx_ref))
   socket.on('message', (data: Buffer) => {
     const { event, payload } = JSON.parse(data.toString()) as ToPage
-    if (event === 'message') log.push(`${payload.from} to ${payload.to ?? 'all'}: ${payload.text}`)
-    if (event === 'undelivered') log.push(`${payload.reason}: ${payload.text}`)
+    if (event === 'message')
+      log.push(payload.from ? `${payload.from} to ${payload.to ?? 'all'}: ${payload.text}` : payload.text)
     if (event === 'presence_state') for (const ref of refsOf(payload)) refs.add(ref)
     if (event === 'presence_diff') for (const ref of refsOf(payload.joins)) refs.add(ref)
   })
@@ -58,6 +58,9 @@ async function openTab(url: string, user: string) {
     socket,
     log,
     say: (message: unknown) => socket.send(JSON.stringify(message)),
+    /** The numbers that a user has written to the room. */
+    numbersOf: (author: string) =>
+      log.filter((line) => line.startsWith(`${author} to all: `)).map((line) => Number(line.split(': ')[1])),
     /** Waits until its server has learnt of so many tabs. */
     seesTabs: (count: number) => expect.poll(() => refs.size).toBe(count),
     gets: (line: string) => expect.poll(() => log).toContain(line),
@@ -143,44 +146,67 @@ test('a malformed message closes only its own socket', async () => {
   await expect.poll(() => ada.log).toEqual(['ada to all: still here'])
 })
 
-test('the route between the servers takes only what a chat server has signed for this one', async () => {
-  const { registry, proxy, servers } = await startChat()
-  const [one, two] = servers
-  const tabs = await Promise.all([openTab(one.url, 'ada'), openTab(two.url, 'grace')])
-  const [receiver, other] = await Promise.all(
-    servers.map(async ({ name }) => (await registry.waitFor('Chat', undefined, { node: name })).node),
-  )
-  const { publicKey, privateKey } = generateKeyPairSync('ed25519')
-  const metadata = { publicKey: publicKey.export({ type: 'spki', format: 'pem' }) }
-  const body = JSON.stringify({ from: 'root', text: 'hello' })
-  const signed = (sender: string, node = receiver!, text = body) => ({
-    'chat-sender': sender,
-    'chat-signature': sign(null, Buffer.from(`${node}\n${text}`), privateKey).toString('base64'),
-  })
-  const post = async (url: string, headers: Record<string, string>, text = body) =>
-    (await fetch(`${url}/relay`, { method: 'POST', headers, body: text })).status
+const range = (from: number, to: number) => Array.from({ length: to - from }, (_, at) => from + at)
 
-  // This node is in the cluster, but is no chat server.
-  const { id } = registry.tracker
-  await registry.register({ name: 'Billing', version: '1.0.0', metadata }).announced()
-  const strangers = [{}, signed(''), signed('nobody'), signed(other!), signed(id)]
-  const statuses = [one.url, proxy.url].flatMap((url) => strangers.map((headers) => post(url, headers)))
-  expect(new Set(await Promise.all(statuses))).toEqual(new Set([403]))
-
-  // It becomes one, and its call is under way before that.
-  const early = post(one.url, signed(id))
-  await registry.register({ name: 'Chat', version: '1.0.0', state: 'starting', metadata }).announced()
-  expect(await early).toBe(204)
-  const long = JSON.stringify({ from: 'root', text: 'a'.repeat(20_000) })
-  expect(await post(two.url, signed(id))).toBe(403)
-  expect(await post(one.url, signed(id), body.replace('hello', 'jello'))).toBe(403)
-  expect(await post(one.url, signed(id, receiver, long), long)).toBe(403)
-
-  await tabs[0].seesTabs(2)
-  tabs[0].say({ text: 'end' })
+test('three servers deliver a burst of 20,000 messages from each, whole and in order', async () => {
+  const { servers, start } = await startChat()
+  const users = ['ada', 'grace', 'eve']
+  const all = [...servers, await start()]
+  const tabs = await Promise.all(all.map(({ url }, at) => openTab(url, users[at]!)))
+  const numbers = range(0, 20_000)
+  for (const number of numbers) for (const tab of tabs) tab.say({ text: String(number) })
   await expect
-    .poll(() => tabs.map(({ log }) => log))
-    .toEqual([['root to all: hello', 'ada to all: end'], ['ada to all: end']])
+    .poll(() => tabs.map(({ log }) => log.length), { timeout: 120_000 })
+    .toEqual([60_000, 60_000, 60_000])
+  for (const tab of tabs) for (const user of users) expect(tab.numbersOf(user)).toEqual(numbers)
+  await Promise.all(all.map(({ stop }) => stop()))
+})
+
+/** A user who stays at one server, and keeps writing numbers. */
+interface Seat {
+  readonly server: Awaited<ReturnType<typeof startServer>>
+  readonly user: string
+  readonly tab: Awaited<ReturnType<typeof openTab>>
+  /** The next number of each earlier user, at the time when this one came. */
+  readonly since: ReadonlyMap<string, number>
+  said: number
+}
+
+test('a rolling restart loses no message between running servers', async () => {
+  const { servers, start } = await startChat()
+  const seats: Seat[] = []
+  async function sit(server: Seat['server'], user: string): Promise<Seat> {
+    const tab = await openTab(server.url, user)
+    const since = new Map(seats.map((seat) => [seat.user, seat.said]))
+    return { server, user, tab, since, said: 0 }
+  }
+  const running = () => seats.filter(({ tab }) => tab.socket.readyState === WebSocket.OPEN)
+  const talk = setInterval(() => {
+    for (const seat of running()) seat.tab.say({ text: String(seat.said++) })
+  }, 5)
+  onTestFinished(() => clearInterval(talk))
+  /** Waits until each running server has delivered all that the authors have seen of their own messages. */
+  async function expectWhole() {
+    const counts = seats.map(({ tab, user }) => tab.numbersOf(user).length)
+    for (const { tab, since } of running()) {
+      for (const [at, { user }] of seats.entries()) {
+        const [first, end] = [since.get(user) ?? 0, counts[at]!]
+        const got = () => tab.numbersOf(user).filter((number) => number >= first && number < end)
+        await expect.poll(got).toEqual(range(first, Math.max(first, end)))
+      }
+    }
+  }
+
+  for (const server of [...servers, await start()]) seats.push(await sit(server, `old${seats.length}`))
+  for (const { server, tab, user } of [...seats]) {
+    seats.push(await sit(await start(), `new${seats.length}`))
+    await expect.poll(() => seats.at(-1)!.tab.numbersOf(user).length).toBeGreaterThan(10)
+    await expectWhole()
+    await Promise.all([server.stop(), once(tab.socket, 'close')])
+    await expectWhole()
+  }
+  expect(running()).toHaveLength(3)
+  expect(seats.flatMap(({ tab }) => tab.log)).not.toContain(GAP)
 })
 
 test('a server that hangs holds up nobody, and after a kill its successor on the same port takes part', async () => {
@@ -188,13 +214,15 @@ test('a server that hangs holds up nobody, and after a kill its successor on the
   const [one, two] = servers
   const [ada, grace] = await Promise.all([openTab(one.url, 'ada'), openTab(two.url, 'grace')])
   await ada.seesTabs(2)
+  grace.say({ text: 'hello' })
+  await ada.gets('grace to all: hello')
   two.run.signal('SIGSTOP')
   ada.say({ text: 'anybody?' })
-  await ada.gets('It may not have reached everybody: anybody?')
-  expect(ada.log[0]).toBe('ada to all: anybody?')
+  await ada.gets('ada to all: anybody?')
 
   two.run.signal('SIGKILL')
   await once(grace.socket, 'close')
+  await ada.gets(GAP)
   const next = await start({ PORT: new URL(two.url).port })
   expect(next.url).toBe(two.url)
   const back = await openTab(next.url, 'grace')
@@ -221,7 +249,7 @@ test.skipIf(skipReason)('the page sends messages, and shows markup as text', asy
   await expect.poll(() => ada.locator('li').count()).toBe(2)
   for (const to of ['', 'grace']) {
     await ada.getByLabel('To').fill(to)
-    await ada.getByLabel('Message').fill('<b>hello</b>')
+    await ada.getByLabel('Message', { exact: true }).fill('<b>hello</b>')
     await ada.getByRole('button').click()
   }
   for (const page of [ada, grace]) {
@@ -230,5 +258,63 @@ test.skipIf(skipReason)('the page sends messages, and shows markup as text', asy
       .toEqual(['<i>ada</i>: <b>hello</b>', '<i>ada</i> to grace: <b>hello</b>'])
     expect(await page.locator('i, b').count()).toBe(0)
   }
+  await browser.close()
+})
+
+test.skipIf(skipReason)(
+  'the page wraps long words, and follows new messages unless the user has scrolled up',
+  async () => {
+    const { url } = await startServer()
+    const browser = await launch()
+    onTestFinished(() => browser.close())
+    const page = await browser.newPage({ viewport: { width: 360, height: 600 } })
+    await page.goto(`${url}/?user=${'a'.repeat(40)}`)
+    await page.getByText('Connected').waitFor()
+    const grace = await openTab(url, 'grace')
+    const log = page.getByRole('log')
+    async function say(text: string) {
+      grace.say({ text })
+      await log.getByText(text).waitFor()
+    }
+    const inPage = (code: string) =>
+      page.evaluate<number>(`{ const box = document.querySelector('[role=log]'); ${code} }`)
+    const belowView = () => inPage('box.scrollHeight - box.scrollTop - box.clientHeight')
+
+    for (const number of range(0, 30)) grace.say({ text: `${number}${'w'.repeat(190)}` })
+    await say('the newest')
+    expect(await belowView()).toBeLessThan(2)
+    expect(await inPage('box.scrollWidth - box.clientWidth')).toBe(0)
+    const size = '[document.documentElement.scrollWidth, document.documentElement.scrollHeight]'
+    expect(await page.evaluate(size)).toEqual([360, 600])
+
+    await inPage('box.scrollTop = 0')
+    await say('while she reads')
+    expect(await inPage('box.scrollTop')).toBe(0)
+    await page.getByLabel('Message', { exact: true }).fill('an answer')
+    await page.getByRole('button').click()
+    await log.getByText('an answer').waitFor()
+    expect(await belowView()).toBeLessThan(2)
+    await browser.close()
+  },
+)
+
+test.skipIf(skipReason)('the page says why a name was refused, and does not connect again', async () => {
+  const { url } = await startServer()
+  const browser = await launch()
+  onTestFinished(() => browser.close())
+  const page = await browser.newPage()
+  await page.clock.install()
+  let sockets = 0
+  page.on('websocket', () => sockets++)
+  const status = () => page.getByRole('status').textContent()
+  const names = ['', 'a'.repeat(41), 'a%0Ab']
+  for (const name of names) {
+    await page.goto(`${url}/?user=${name}`)
+    await expect.poll(status).toMatch(/^Refused\. A name must have 1 to 40 characters/)
+    await page.clock.runFor(60_000)
+    expect(await status()).toMatch(/^Refused/)
+    expect(await page.getByRole('button').isDisabled()).toBe(true)
+  }
+  expect(sockets).toBe(names.length)
   await browser.close()
 })
