@@ -10,10 +10,11 @@ import type { Cluster, System } from './systems.ts'
 const SIZES = [
   { name: '200 bytes', bytes: 200, perSecond: { 4: 500, 12: 50 } },
   { name: '64 KiB', bytes: 65_536, perSecond: { 4: 50, 12: 5 } },
-]
+] as const
 const ROUND_MS = 1_000
-/** Servers run for days, so the time to compile their code must not count. */
-const WARM_UP_MS = 2_000
+/** Servers run for days, so the time to compile their code must not count. They share the cores, so more of them need longer. */
+const WARM_UP_MS_EACH = 500
+const EVEN_WARM_UP_MS = 2_000
 
 const sum = (counts: readonly number[]): number => counts.reduce((total, count) => total + count, 0)
 
@@ -43,16 +44,23 @@ async function atEvenLoad(
   return { cpuMs, delayMs: quantile(delays.flat(), 0.99) }
 }
 
-/** Returns the results of the rounds after the warm-up. */
+/** Returns the results of the rounds after the first one. */
 async function inRounds<Result>(round: (ms: number) => Promise<Result>): Promise<Result[]> {
-  await round(WARM_UP_MS)
+  await round(ROUND_MS)
   const results: Result[] = []
   while (results.length < RUNS) results.push(await round(ROUND_MS))
   console.log(`  ${JSON.stringify(results)}`)
   return results
 }
 
+async function warmUp(cluster: Cluster, servers: 4 | 12): Promise<void> {
+  const [{ bytes, perSecond }] = SIZES
+  await atFullSpeed(cluster, bytes, servers * WARM_UP_MS_EACH)
+  await atEvenLoad(cluster, bytes, perSecond[servers], EVEN_WARM_UP_MS)
+}
+
 async function columnOf(cluster: Cluster, servers: 4 | 12): Promise<string[]> {
+  await warmUp(cluster, servers)
   const cells: string[] = []
   for (const { bytes, perSecond } of SIZES) {
     const speeds = await inRounds((ms) => atFullSpeed(cluster, bytes, ms))

@@ -4,10 +4,11 @@ const COLUMNS = 2
 /** `frame`: the height of a panel without its bars. */
 const PANEL = { width: 400, frame: 44 }
 const BAR = { left: 140, longest: 185, step: 22 }
-/** The values of one panel are all times, or all shares. */
-const UNITS: Readonly<Record<string, number>> = { ns: 1e-9, µs: 1e-6, ms: 1e-3, s: 1, '%': 1 }
+/** The values of one panel are all times, all shares, or all counts. */
+const UNITS: Readonly<Record<string, number>> = { ns: 1e-9, µs: 1e-6, ms: 1e-3, s: 1, '%': 1, '': 1 }
 
-const sizeOf = (value: string): number => parseFloat(value) * (UNITS[value.split(' ')[1] ?? ''] ?? NaN)
+const sizeOf = (value: string): number =>
+  parseFloat(value.replaceAll(',', '')) * (UNITS[value.split(' ')[1] ?? ''] ?? NaN)
 
 const heightOf = (headlines: readonly Headline[]): number =>
   headlines.reduce((sum, { figures }) => sum + PANEL.frame + figures.length * BAR.step, 0)

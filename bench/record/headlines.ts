@@ -1,11 +1,11 @@
 import { markdownTable } from '../markdown.ts'
 import { cellOf, processorOf, versionOf } from './places.ts'
 
-const SYSTEMS = ['rollcall', 'Phoenix.Tracker', 'Redis', 'Moleculer', 'etcd', 'fetch'] as const
+const SYSTEMS = ['rollcall', 'Phoenix.Tracker', 'Redis', 'NATS', 'Moleculer', 'etcd', 'fetch'] as const
 
 interface Figure {
   readonly system: (typeof SYSTEMS)[number]
-  /** A time, or a share of a core. */
+  /** A time, a share of a core, or a count. */
   readonly value: string
   /** Set for a second figure of rollcall: the setting with which it was measured. */
   readonly setting?: string
@@ -32,6 +32,7 @@ interface Source {
 }
 
 const WRITERS = { id: 'fleet writers', row: '8 × 50', own: "`'eager'`" }
+const MESSAGES = { id: 'messages pubsub 4', own: 'with a secret' }
 
 const SOURCES: readonly Source[] = [
   { what: 'a lookup', id: 'peers', row: 'look up' },
@@ -50,6 +51,9 @@ const SOURCES: readonly Source[] = [
   { what: 'presence: CPU to track 100,000 users', id: 'presence', row: 'fill' },
   { what: 'presence: CPU of 8 busy servers in 10 s', ...WRITERS },
   { what: 'presence: their delay, 99th percentile', ...WRITERS, at: 1 },
+  { what: 'messages a second (more is better)', ...MESSAGES, row: '200 bytes' },
+  { what: 'messages: CPU of all for one', ...MESSAGES, row: '… at 500 a second' },
+  { what: 'messages: their delay, 99th percentile', ...MESSAGES, row: '… delay' },
 ]
 
 /** The figures of the page of measurements that the README repeats. */
@@ -57,7 +61,7 @@ export const headlinesOf = (page: string): Headline[] =>
   SOURCES.map(({ what, id, row, own = 'rollcall', also, at = 0 }) => {
     const read = (inRow: string, column: string): string[] =>
       cellOf(page, id, inRow, column)
-        ?.match(/[\d.]+ (?:[nµm]?s\b|%)/g)
+        ?.match(/[\d.]+ (?:[nµm]?s\b|%)|^[\d,]+$/g)
         ?.slice(at, at + 1) ?? []
     const figures = SYSTEMS.flatMap((system): Figure[] => [
       ...read(row, system === 'rollcall' ? own : system).map((value) => ({ system, value })),
@@ -80,6 +84,6 @@ export function headlineTable(headlines: readonly Headline[]): string {
     ...SYSTEMS.map((system) => cellFor(headline, system)),
   ])
   const all = (field: 'version' | 'processor'): string =>
-    [...new Set(headlines.map((headline) => headline[field]))].join(' or ')
+    [...new Set(headlines.map((headline) => headline[field]))].sort().join(' or ')
   return `${markdownTable(['less is better', ...SYSTEMS], rows)}\n\nMeasured with rollcall ${all('version')}. Processor: ${all('processor')}.`
 }

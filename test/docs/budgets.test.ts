@@ -9,7 +9,7 @@ const MANUAL_BUDGET = 50_000
  * save words by making sentences denser.
  */
 const BUDGETS: Readonly<Record<string, number>> = {
-  'README.md': 1_750,
+  'README.md': 1_850,
   'docs/calling.md': 2_100,
   'docs/coming-from.md': 950,
   'docs/command.md': 1_250,
@@ -25,12 +25,12 @@ const BUDGETS: Readonly<Record<string, number>> = {
   'docs/kubernetes.md': 450,
   'docs/last-seen.md': 1_050,
   'docs/levers.md': 950,
-  'docs/measurements.md': 4_450,
+  'docs/measurements.md': 5_000,
   'docs/monitoring.md': 1_450,
   'docs/offering.md': 1_250,
   'docs/other-tools.md': 550,
   'docs/presence-browser.md': 750,
-  'docs/presence.md': 1_800,
+  'docs/presence.md': 1_650,
   'docs/proxy.md': 750,
   'docs/pubsub.md': 650,
   'docs/rollouts.md': 1_050,
