@@ -20,7 +20,7 @@ export interface Namespace {
 const FLUSH_BYTES = 1024 * 1024
 
 if (typeof ClusterAdapter !== 'function' || typeof MessageType !== 'object') {
-  const cure = 'It comes with Socket.IO 4.8 or later: npm install socket.io@4'
+  const cure = 'Version 2.5.4 or later is needed: npm update socket.io socket.io-adapter'
   throw new RollcallError(
     'ROLLCALL_PACKAGE_MISMATCH',
     `The installed socket.io-adapter has no cluster adapter. ${cure}`,

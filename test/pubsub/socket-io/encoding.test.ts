@@ -59,3 +59,7 @@ test('keys and values that look special are plain data', () => {
   expect(Object.entries(sent(value) as object)).toEqual(Object.entries(value))
   expect({}).not.toHaveProperty('picture')
 })
+
+test('binary data takes its own size, so that it may fill the limit of a message', () => {
+  expect(encode({ files: [{ bytes: Buffer.alloc(10_000) }] }).length).toBeLessThan(10_100)
+})
