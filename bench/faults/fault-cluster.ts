@@ -180,7 +180,7 @@ export class FaultCluster {
     const opened = await child.ask(
       'open',
       {
-        line: 2,
+        stack: 'default',
         name,
         join: this.#stableProvider === undefined ? [] : [this.#stableProvider.address],
         ...(listen === undefined ? {} : { listen }),

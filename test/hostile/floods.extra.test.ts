@@ -37,7 +37,7 @@ let target: Member
 let hostile: HostileMember
 
 async function startMembers(setup: Partial<Setup> = {}): Promise<void> {
-  members = await cluster(2, [2], {
+  members = await cluster(2, ['default'], {
     ...setup,
     tracker: { maxReplicaBytes: 64 * 1024 * 1024, ...setup.tracker },
   })
@@ -62,7 +62,12 @@ async function invent(nameOf: (index: number) => string): Promise<SignedFrame[]>
 
 /** Checks that a new node can join, and that it and the members find the services of each other. */
 async function expectOpen(): Promise<void> {
-  const newcomer = await start({ name: 'newcomer', line: 2, ownTransport: true, join: [members[1]!.address] })
+  const newcomer = await start({
+    name: 'newcomer',
+    stack: 'default',
+    ownTransport: true,
+    join: [members[1]!.address],
+  })
   await register(newcomer, 'late')
   await allSee(members, 'late', [newcomer])
   await allSee([newcomer], 'shared', members)

@@ -28,7 +28,7 @@ let hostile: HostileMember
 let tests = 0
 
 beforeAll(async () => {
-  members = await cluster(4, [2])
+  members = await cluster(4, ['default'])
 })
 beforeEach(async () => {
   victim = members[3]!
@@ -114,7 +114,7 @@ describe('a member cannot forge data of another member', () => {
     await allSee(members, 'later', [victim])
     const now = await recordVictim()
     const [first, ...rest] = now.frame.writes
-    const newcomer = await start({ name: 'unaware', line: 2, ownTransport: true })
+    const newcomer = await start({ name: 'unaware', stack: 'default', ownTransport: true })
     const liar = await HostileMember.join([newcomer.address])
     // Old entries, then entries with one change, then entries with some missing.
     for (const writes of [
@@ -167,7 +167,7 @@ describe('old signed data cannot be used against its owner', () => {
     const identityFile = pathTo('identity')
     const setup = {
       name: 'kept',
-      line: 2,
+      stack: 'default',
       ownTransport: true,
       identityFile,
       join: [members[0]!.address],
@@ -226,7 +226,7 @@ describe('a member cannot displace another member', () => {
   test('by hiding it: a new node with a hostile seed finds it through another seed', async () => {
     const newcomer = await start({
       name: 'newcomer',
-      line: 2,
+      stack: 'default',
       ownTransport: true,
       join: [hostile.transport.addresses()[0]!, members[1]!.address],
     })

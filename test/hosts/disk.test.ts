@@ -21,16 +21,16 @@ describeFaults('a full disk', () => {
   })
 
   test('a node works without space for its state file, and reports the problem', async () => {
-    const [seed] = await cluster(1, [2])
+    const [seed] = await cluster(1, ['default'])
     const stateFile = join(folder, 'state')
-    const node = await start({ name: 'full', line: 2, join: [seed!.address], mesh: { stateFile } })
+    const node = await start({ name: 'full', stack: 'default', join: [seed!.address], mesh: { stateFile } })
     await allSee([node], 'shared', [seed!])
     const { text } = await node.child.waitFor('problem', ({ code }) => code === 'ROLLCALL_STATE_FILE')
     expect(text).toContain('cannot be written')
   })
 
   test('a node without space for its identity file does not start, and the error says why', async () => {
-    const started = start({ name: 'full', line: 2, identityFile: join(folder, 'identity') })
+    const started = start({ name: 'full', stack: 'default', identityFile: join(folder, 'identity') })
     await expect(started).rejects.toThrow(/ROLLCALL_IDENTITY_FILE: .* cannot be written/)
   })
 })

@@ -116,7 +116,7 @@ describeFaults('the doctor', () => {
   test('options-conflict: one node has left out a step of the rotation of a secret', async () => {
     const [old, next] = ['the secret of last year', 'the secret of next year']
     // Only a libp2p node that rollcall has made tells its secrets.
-    await cluster({ line: 2, secret: old })
+    await cluster({ stack: 'default', secret: old })
     await c.child.ask('changeSecret', [old, next])
     await expectOnly(a)
     await c.child.ask('changeSecret', [next, old])

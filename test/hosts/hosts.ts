@@ -5,7 +5,7 @@ import { setTimeout } from 'node:timers/promises'
 import { afterAll, afterEach, beforeAll } from 'vitest'
 import { bundled } from '../support/bundled.ts'
 import type { ChildCommands } from '../processes/child.ts'
-import { lineOf, MIXED } from '../processes/cluster.ts'
+import { stackOf, MIXED } from '../processes/cluster.ts'
 import { Fleet, type Child, type Launch } from '../processes/fleet.ts'
 import type { Setup } from '../processes/node.ts'
 import { monotonicNow } from '../processes/child-protocol.ts'
@@ -26,7 +26,7 @@ interface HostsOptions {
 
 /**
  * Provides a network of hosts for the tests of a `describe`, which run one after the other. The cluster has nodes of
- * both libp2p versions. All faults end with their test. If the test passes and all nodes still run, the next test uses
+ * default and borrowed nodes. All faults end with their test. If the test passes and all nodes still run, the next test uses
  * the same cluster.
  */
 export function useHosts({ size = 5, clocks = false, periods = {} }: HostsOptions = {}) {
@@ -101,7 +101,7 @@ export function useHosts({ size = 5, clocks = false, periods = {} }: HostsOption
     host.attach(child)
     const seeds = hosts.slice(0, 2).filter((seed) => seed !== host)
     const { id, incarnation } = await child.ask('open', {
-      line: lineOf(MIXED, host.number - 1),
+      stack: stackOf(MIXED, host.number - 1),
       name: host.name,
       listen: host.address,
       join: seeds.map(({ address }) => address),

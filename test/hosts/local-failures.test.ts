@@ -10,7 +10,7 @@ describeFaults('a node without file descriptors', () => {
   const { hosts, cluster, killConnection } = useHosts({ size: 3 })
 
   test('lives on and takes nobody down when it cannot dial a lost neighbour', async () => {
-    const [a, , c] = await cluster({ line: 2, listen: '/ip4/0.0.0.0/tcp/7400' })
+    const [a, , c] = await cluster({ stack: 'default', listen: '/ip4/0.0.0.0/tcp/7400' })
     const limit = (files: number): void =>
       void execFileSync('prlimit', ['--pid', String(c.child.pid), `--nofile=${files}:`])
     // Open descriptors stay, and the one of the lost connection does not become free.

@@ -41,7 +41,7 @@ describeFaults('hosts that join one name with all their addresses', () => {
       env: { RESOLV_HOST_CONF: join(folder, 'host.conf') },
     })
     const options = { listen: '0.0.0.0:7400', join: ['seeds.test:7400'], ...SHORT }
-    await child.ask('open', { line: 2, name: `host-${host}`, ...options, ...setup })
+    await child.ask('open', { stack: 'default', name: `host-${host}`, ...options, ...setup })
     return child
   }
 

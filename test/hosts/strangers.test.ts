@@ -14,7 +14,7 @@ describeFaults('an unknown node at the address of a dead one', () => {
 
   /** Starts a and b, and replaces b by a node that joins nobody. */
   async function replace(common: Partial<Setup>, first: Partial<Setup> = {}): Promise<void> {
-    const alone = { line: 2, join: [], ...common } as const
+    const alone = { stack: 'default', join: [], ...common } as const
     if (b.isRunning) await kill(b)
     const [prepared] = await Promise.all([
       prepare(b),
@@ -46,7 +46,7 @@ describeFaults('an unknown node at the address of a dead one', () => {
   })
 
   test('joins if the address comes from the state file', async () => {
-    const first = { line: 2, join: [], mesh: { stateFile: pathTo('state') } } as const
+    const first = { stack: 'default', join: [], mesh: { stateFile: pathTo('state') } } as const
     await Promise.all([start(a, first), start(b, { join: [a.address] })])
     await expectSame(hosts)
     await a.child.ask('close')

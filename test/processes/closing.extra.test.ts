@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { allSee, cluster, LINES, print, start, startProcess, useProcesses, withDefaults } from './cluster.ts'
+import { allSee, cluster, STACKS, print, start, startProcess, useProcesses, withDefaults } from './cluster.ts'
 import type { Child } from './fleet.ts'
 import type { ChildCommands } from './child.ts'
 
@@ -33,18 +33,18 @@ async function closeAndExpectEnd(child: Child<ChildCommands>): Promise<number> {
   return closed.tookMs
 }
 
-describe.each(LINES.slice(0, 2))('$title', ({ lines }) => {
-  const [line] = lines
+describe.each(STACKS.slice(0, 2))('$title', ({ stacks }) => {
+  const [stack] = stacks
 
   test('a node with neighbours closes, and its process ends', async () => {
-    const [first, second] = await cluster(2, lines)
+    const [first, second] = await cluster(2, stacks)
     print('close took', [await closeAndExpectEnd(second!.child)])
     await allSee([first!], 'shared', [first!])
     print('close without neighbours took', [await closeAndExpectEnd(first!.child)])
   })
 
   test('a node closes in time when a neighbour hangs', async () => {
-    const [first, second] = await cluster(2, lines, { tracker: { leaveTimeoutMs: 1_000 } })
+    const [first, second] = await cluster(2, stacks, { tracker: { leaveTimeoutMs: 1_000 } })
     second!.child.signal('SIGSTOP')
     const tookMs = await closeAndExpectEnd(first!.child)
     print('close took', [tookMs])
@@ -53,19 +53,19 @@ describe.each(LINES.slice(0, 2))('$title', ({ lines }) => {
   })
 
   test('a node closes while it dials seeds that do not answer', async () => {
-    const frozen = await start({ line, name: 'frozen' })
+    const frozen = await start({ stack, name: 'frozen' })
     frozen.child.signal('SIGSTOP')
-    const node = await start({ line, name: 'node', join: [frozen.address, '127.0.0.1:1'] })
+    const node = await start({ stack, name: 'node', join: [frozen.address, '127.0.0.1:1'] })
     await node.child.waitFor('problem')
     await closeAndExpectEnd(node.child)
   })
 
   test('a node closes at once after its start', async () => {
-    const seed = await start({ line, name: 'seed' })
+    const seed = await start({ stack, name: 'seed' })
     const child = startProcess()
     await expectEnd(
       child,
-      await child.ask('openAndClose', withDefaults({ line, name: 'brief', join: [seed.address] })),
+      await child.ask('openAndClose', withDefaults({ stack, name: 'brief', join: [seed.address] })),
     )
     expect(seed.child.find('error')).toBeUndefined()
   })

@@ -7,7 +7,7 @@ import { bundled } from '../support/bundled.ts'
 import { CLUSTER } from '../support/cluster-name.ts'
 import type { ChildCommands } from './child.ts'
 import { Fleet, until, type Child } from './fleet.ts'
-import type { Setup } from './node.ts'
+import type { Setup, Stack } from './node.ts'
 import type { ChildEvent } from './child-protocol.ts'
 
 export const PERIOD_MS = 200
@@ -38,17 +38,18 @@ export interface Member {
   readonly child: Child<ChildCommands>
 }
 
-/** The libp2p versions of the first, second, third … node of a cluster with both. Most tests use such a cluster. */
-export const MIXED = [3, 2] as const satisfies readonly (2 | 3)[]
+/** The kinds of the first, second, third … node of a cluster with both. Most tests use such a cluster. */
+export const MIXED = ['borrowed', 'default'] as const satisfies readonly Stack[]
 
-/** For tests that need each libp2p version on its own as well. */
-export const LINES = [
-  { title: 'libp2p 2', lines: [2] },
-  { title: 'libp2p 3', lines: [3] },
-  { title: 'libp2p 2 and 3', lines: MIXED },
-] as const satisfies readonly { readonly title: string; readonly lines: readonly (2 | 3)[] }[]
+/** For tests that need each kind on its own as well. */
+export const STACKS = [
+  { title: 'default nodes', stacks: ['default'] },
+  { title: 'borrowed nodes', stacks: ['borrowed'] },
+  { title: 'both kinds of node', stacks: MIXED },
+] as const satisfies readonly { readonly title: string; readonly stacks: readonly Stack[] }[]
 
-export const lineOf = (lines: readonly (2 | 3)[], index: number): 2 | 3 => lines[index % lines.length] ?? 2
+export const stackOf = (stacks: readonly Stack[], index: number): Stack =>
+  stacks[index % stacks.length] ?? 'default'
 
 let fleet: Fleet<ChildCommands> | undefined
 let folder: string | undefined
@@ -105,11 +106,11 @@ export async function open(child: Child<ChildCommands>, setup: Setup): Promise<M
  */
 export async function cluster(
   size: number,
-  lines: readonly (2 | 3)[],
+  stacks: readonly Stack[],
   setup: Partial<Setup> | ((index: number) => Partial<Setup>) = {},
 ): Promise<Member[]> {
   const named = (index: number): Setup => ({
-    line: lineOf(lines, index),
+    stack: stackOf(stacks, index),
     name: `n${index}`,
     ownTransport: true,
     ...(typeof setup === 'function' ? setup(index) : setup),

@@ -8,13 +8,13 @@ useProcesses()
 test.runIf(process.platform === 'linux')(
   'a process at its limit of open files keeps its services, and connects to a new node once files are free again',
   async () => {
-    const members = await cluster(2, [2])
+    const members = await cluster(2, ['default'])
     const [full, other] = members as [(typeof members)[0], (typeof members)[0]]
     execFileSync('prlimit', ['--pid', String(full.child.pid), '--nofile=256:4096'])
     await full.child.ask('takeFiles')
 
     const join = [full.address, other.address]
-    const newcomer = await start({ name: 'newcomer', line: 2, ownTransport: true, join })
+    const newcomer = await start({ name: 'newcomer', stack: 'default', ownTransport: true, join })
     await register(full, 'late')
     await allSee([other, newcomer], 'late', [full])
     expect(await full.child.ask('neighbours')).toEqual([other.id])

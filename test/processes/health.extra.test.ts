@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest'
-import { allSee, cluster, LINES, wait, SLACK_MS, useProcesses } from './cluster.ts'
+import { allSee, cluster, STACKS, wait, SLACK_MS, useProcesses } from './cluster.ts'
 import { until } from './fleet.ts'
 
 useProcesses()
 
-const [{ lines }] = LINES
+const [{ stacks }] = STACKS
 const SERVICE = { name: 'probed', version: '1.0.0' } as const
 
 test('a new instance is starting and not returned until its readiness probe has succeeded', async () => {
-  const [owner, observer] = await cluster(2, lines)
+  const [owner, observer] = await cluster(2, stacks)
   await owner!.child.ask('registerProbed', SERVICE, false)
   await observer!.child.waitFor('service_up', ({ name }) => name === SERVICE.name)
   await wait(500)
@@ -20,7 +20,7 @@ test('a new instance is starting and not returned until its readiness probe has 
 })
 
 test('lookups avoid a hung provider, but its instance does not turn unready because of the pause', async () => {
-  const [owner, other, observer] = await cluster(3, lines, {
+  const [owner, other, observer] = await cluster(3, stacks, {
     tracker: { downPeriodMs: 30_000, probePeriodMs: 300, probeTimeoutMs: 300 },
   })
   for (const each of [owner!, other!]) await each.child.ask('registerProbed', SERVICE, true)
@@ -38,7 +38,7 @@ test('lookups avoid a hung provider, but its instance does not turn unready beca
 })
 
 test('no events follow a leave, even if the node registered 500 services just before', async () => {
-  const [owner, observer] = await cluster(2, lines)
+  const [owner, observer] = await cluster(2, stacks)
   await owner!.child.ask('burst', 500)
   const left = await observer!.child.waitFor('node_down', ({ node }) => node === owner!.id)
   expect(left.reason).toBe('left')

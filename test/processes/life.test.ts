@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, test } from 'vitest'
-import { allSee, cluster, LINES, print, useProcesses, type Member } from './cluster.ts'
+import { allSee, cluster, STACKS, print, useProcesses, type Member } from './cluster.ts'
 import { monotonicNow } from './child-protocol.ts'
 import { startStopwatch } from '../support/stopwatch.ts'
 import { onUnix } from '../support/systems.ts'
@@ -30,13 +30,13 @@ async function expectGone(
   print(`${gone.name} gone from ${observers.length} others (${reason}) after`, times)
 }
 
-describe.each(LINES)('$title', ({ lines }) => {
+describe.each(STACKS)('$title', ({ stacks }) => {
   useProcesses('all')
 
   // Each test ends one of the nodes, so the order of the tests matters.
   let members: Member[] = []
   beforeAll(async () => {
-    members = await cluster(5, lines)
+    members = await cluster(5, stacks)
   })
 
   const next = (): { gone: Member; observers: Member[] } => {

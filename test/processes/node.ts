@@ -4,10 +4,12 @@ import { loadIdentity } from '../../src/transports/libp2p/storage/identity-file.
 import { fromLibp2p, libp2pTransport } from '../../src/transports/libp2p/index.ts'
 import { swarmKey } from '../../src/transports/libp2p/stack/swarm-key.ts'
 
+/** The default libp2p node, or one that a user has built for `fromLibp2p`. */
+export type Stack = 'default' | 'borrowed'
+
 /** Settings of a node, as plain data. */
 export interface Setup {
-  /** Major version of libp2p. */
-  readonly line: 2 | 3
+  readonly stack: Stack
   readonly name: string
   /** Multiaddr. Default: a free port of the loopback interface. */
   readonly listen?: string
@@ -20,7 +22,7 @@ export interface Setup {
   readonly secret?: string
   readonly mesh?: Omit<MeshOptions, 'join'>
   readonly tracker?: Omit<TrackerOptions, 'transport' | 'clock' | 'random' | 'name'>
-  /** Only for libp2p 2: creates the transport itself, so that a test can ask for its neighbours. */
+  /** Only for the default node: creates the transport itself, so that a test can ask for its neighbours. */
   readonly ownTransport?: boolean
 }
 
@@ -33,7 +35,7 @@ export interface Node {
 /** @param tap - wraps the transport, unless the registry creates it */
 export async function openNode(setup: Setup, tap: (transport: Transport) => Transport): Promise<Node> {
   const {
-    line,
+    stack,
     name,
     listen = ANY_PORT,
     join = [],
@@ -56,13 +58,13 @@ export async function openNode(setup: Setup, tap: (transport: Transport) => Tran
     ...(secret === undefined ? {} : { secret }),
   }
   const options = { name, logger: false as const, ...tracker }
-  if (line === 2 && ownTransport !== true) {
+  if (stack === 'default' && ownTransport !== true) {
     return { registry: await createRegistry({ profile, ...options, ...network }), transport: undefined }
   }
   const transport =
-    line === 2
+    stack === 'default'
       ? Object.assign(await libp2pTransport(network), { allows: () => true })
-      : await fromLibp2p(await createLibp2p3Node({ ...network, refuses: strangersTo(allow) }), {
+      : await fromLibp2p(await createUserNode({ ...network, refuses: strangersTo(allow) }), {
           ...mesh,
           join,
         })
@@ -76,8 +78,8 @@ const strangersTo =
   (peer: string): boolean =>
     allow !== undefined && !allow.includes(peer)
 
-/** A libp2p 3 node, built as users do. It has the same settings as the nodes that rollcall creates. */
-export async function createLibp2p3Node({
+/** A libp2p node, built as users do. It has the same settings as the nodes that rollcall creates. */
+export async function createUserNode({
   listen = ANY_PORT,
   identityFile,
   secret,

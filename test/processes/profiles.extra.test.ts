@@ -13,7 +13,7 @@ type Node = Child<ChildCommands>
 
 test('with the profile local, a stopped process goes down within a second, and no other process goes down', async () => {
   prepare(4)
-  const setup = { line: 2, profile: 'local', mesh: { cluster: CLUSTER } } as const
+  const setup = { stack: 'default', profile: 'local', mesh: { cluster: CLUSTER } } as const
   const seed = startProcess()
   const { id, addresses } = await seed.ask('open', { ...setup, name: 'n0' })
   const others = await Promise.all(

@@ -3,7 +3,7 @@ import {
   allSee,
   DOWN_MS,
   SOON_DOWN,
-  lineOf,
+  stackOf,
   MIXED,
   register,
   wait,
@@ -29,11 +29,11 @@ async function startChain(
 ): Promise<Record<'middle' | 'a' | 'c', Member>> {
   const common = { ownTransport: true, ...SOON_DOWN }
   prepare(3)
-  const middle = await start({ line: lineOf(MIXED, 0), name: 'middle', ...common })
+  const middle = await start({ stack: stackOf(MIXED, 0), name: 'middle', ...common })
   const side = { join: [middle.address], ...sideOf(middle), ...common }
   const [a, c] = await Promise.all([
-    start({ line: lineOf(MIXED, 1), name: 'a', ...side }),
-    start({ line: lineOf(MIXED, 2), name: 'c', ...side }),
+    start({ stack: stackOf(MIXED, 1), name: 'a', ...side }),
+    start({ stack: stackOf(MIXED, 2), name: 'c', ...side }),
   ])
   await register(a, 'of-a')
   await register(c, 'of-c')

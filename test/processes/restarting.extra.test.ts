@@ -3,7 +3,7 @@ import { freePort } from '../support/free-port.ts'
 import {
   allSee,
   cluster,
-  lineOf,
+  stackOf,
   MIXED,
   register,
   open,
@@ -44,9 +44,9 @@ async function waitForEvents(observers: readonly Member[], times: number): Promi
 test('a node killed and restarted ten times with one identity always comes up again', async () => {
   const observers = await cluster(2, MIXED)
   const [join, listen] = [[observers[0]!.address], await freeAddress()]
-  // Each restart uses the other libp2p version.
+  // Each restart uses the other kind of node.
   const setup = (round: number): Setup => ({
-    line: lineOf(MIXED, round),
+    stack: stackOf(MIXED, round),
     name: 'restarted',
     join,
     listen,
@@ -84,10 +84,10 @@ test('a node killed and restarted ten times with one identity always comes up ag
 test('a new identity on the same port comes up after the old one went down', async () => {
   const observers = await cluster(2, MIXED)
   const setup = { name: 'restarted', join: [observers[0]!.address], listen: await freeAddress() }
-  const first = await startNext({ ...setup, line: 2 })
+  const first = await startNext({ ...setup, stack: 'default' })
   await allSee(observers, 'restarted', [first])
   await first.child.kill()
-  const second = await startNext({ ...setup, line: 3 })
+  const second = await startNext({ ...setup, stack: 'borrowed' })
   expect(second.id).not.toBe(first.id)
   await allSee([...observers, second], 'restarted', [second])
   await wait(3 * PERIOD_MS)
@@ -109,11 +109,11 @@ test('a node that closes and restarts with one identity leaves, then comes up ag
     listen: await freeAddress(),
     identityFile: pathTo('identity'),
   }
-  const first = await startNext({ ...setup, line: 3 })
+  const first = await startNext({ ...setup, stack: 'borrowed' })
   await allSee(observers, 'restarted', [first])
   await first.child.ask('close')
   await first.child.ended
-  const second = await startNext({ ...setup, line: 2 })
+  const second = await startNext({ ...setup, stack: 'default' })
   await allSee([...observers, second], 'restarted', [second])
   await wait(3 * PERIOD_MS)
   for (const observer of observers) {
@@ -134,10 +134,10 @@ test('when two processes use one identity, one closes with an error and the othe
     identityFile: pathTo('identity'),
     mesh: { memberGraceMs: 1_000, maxBackoffMs: 1_000 },
   }
-  const first = await start({ ...setup, line: 2 })
+  const first = await start({ ...setup, stack: 'default' })
   await register(first, 'of-first')
   await allSee([witness, other], 'of-first', [first])
-  const second = await start({ ...setup, line: 3, join: [other.address] })
+  const second = await start({ ...setup, stack: 'borrowed', join: [other.address] })
   await register(second, 'of-second')
   expect(second.id).toBe(first.id)
 

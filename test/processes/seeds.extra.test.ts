@@ -32,9 +32,9 @@ async function listen(
 
 const multiaddrOf = (address: string): string => `/ip4/127.0.0.1/tcp/${address.split(':')[1]!}`
 
-test.each([2, 3] as const)(
-  'with libp2p %i, a node reports seeds that are silent, send garbage, or use another protocol or cluster, and keeps trying',
-  async (line) => {
+test.each(['default', 'borrowed'] as const)(
+  'with the %s node, a node reports seeds that are silent, send garbage, or use another protocol or cluster, and keeps trying',
+  async (stack) => {
     prepare(4)
     const silent = await listen(createServer())
     const nonsense = await listen(
@@ -45,11 +45,11 @@ test.each([2, 3] as const)(
       }),
     )
     const http = await listen(createHttpServer((_, response) => response.end('hello')))
-    const stranger = await start({ line, name: 'stranger', mesh: { cluster: 'another' } })
+    const stranger = await start({ stack, name: 'stranger', mesh: { cluster: 'another' } })
     const nobody = `127.0.0.1:${await freePort()}`
     const join = [silent.address, nonsense.address, http.address, stranger.address, nobody]
     const node = await start({
-      line,
+      stack,
       name: 'node',
       join,
       mesh: { dialTimeoutMs: 5_000, memberGraceMs: 1_000 },
@@ -68,12 +68,12 @@ test.each([2, 3] as const)(
     })
 
     await register(node, 'patient')
-    const seed = await start({ line, name: 'seed', listen: multiaddrOf(nobody) })
+    const seed = await start({ stack, name: 'seed', listen: multiaddrOf(nobody) })
     await allSee([seed], 'patient', [node])
 
     // Another process takes the address of a broken seed. It can join.
     await nonsense.stop()
-    const late = await start({ line, name: 'late', listen: multiaddrOf(nonsense.address) })
+    const late = await start({ stack, name: 'late', listen: multiaddrOf(nonsense.address) })
     await allSee([late], 'patient', [node])
     // Each problem is reported once.
     for (const where of join.slice(0, 4)) {

@@ -5,20 +5,20 @@ import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { expect, test } from 'vitest'
 import { projectWithPackage } from '../support/bundled.ts'
-import { cluster, LINES, PERIOD_MS, SLACK_MS, useProcesses } from './cluster.ts'
+import { cluster, STACKS, PERIOD_MS, SLACK_MS, useProcesses } from './cluster.ts'
 import { startStopwatch } from '../support/stopwatch.ts'
 import { onUnix } from '../support/systems.ts'
 
 useProcesses()
 
-const [{ lines }] = LINES
+const [{ stacks }] = STACKS
 /** No test may take so long. So a process that ends has not waited for it. */
 const GRACE_MS = 600_000
 const CALL_MS = 1_000
 
 /** Starts two nodes, and sends SIGTERM to the first one, which handles it with `shutdown`. */
 async function terminate(callMs: number, { alsoListens = false } = {}) {
-  const [leaving, observer] = await cluster(2, lines)
+  const [leaving, observer] = await cluster(2, stacks)
   const { child } = leaving!
   await child.ask('shutDownOnTerm', { graceMs: GRACE_MS, callMs })
   if (alsoListens) await child.ask('listenForTerm')

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import {
   allSee,
   cluster,
-  lineOf,
+  stackOf,
   MIXED,
   open,
   prepare,
@@ -64,7 +64,7 @@ test('if nodes connect with only a few others, all still see a killed node go do
   prepare(size)
   const sparse = { mesh: { fullMeshNodes: 2, largeDegree: 3 }, ...DEFAULTS }
   const setup = (index: number) => ({
-    line: lineOf(MIXED, index),
+    stack: stackOf(MIXED, index),
     name: `n${index}`,
     ownTransport: true,
     ...sparse,

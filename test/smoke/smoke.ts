@@ -1,15 +1,16 @@
+import type { Stack } from '../processes/node.ts'
 import { bundled } from '../support/bundled.ts'
 import type { ChildCommands } from '../processes/child.ts'
 import { Fleet, until, type Child } from '../processes/fleet.ts'
 
 /**
  * A quick test of real processes on the running Node version, without a test framework. Nodes must find each other, and
- * notice when one ends. There are three nodes of each libp2p version, and a mixed pair. The exit code is 0 or 1.
+ * notice when one ends. There are three nodes of each kind, and a mixed pair. The exit code is 0 or 1.
  */
 const CLUSTERS = [
-  { title: 'libp2p 2', lines: [2, 2, 2] },
-  { title: 'libp2p 3', lines: [3, 3, 3] },
-  { title: 'libp2p 2 and 3', lines: [2, 3] },
+  { title: 'default nodes', stacks: ['default', 'default', 'default'] },
+  { title: 'borrowed nodes', stacks: ['borrowed', 'borrowed', 'borrowed'] },
+  { title: 'both kinds of node', stacks: ['default', 'borrowed'] },
 ] as const
 
 interface Member {
@@ -22,14 +23,14 @@ const fleet = new Fleet<ChildCommands>(await bundled(new URL('../processes/child
 
 const print = (line: string): boolean => process.stdout.write(`${line}\n`)
 
-async function start(lines: readonly (2 | 3)[]): Promise<Member[]> {
+async function start(stacks: readonly Stack[]): Promise<Member[]> {
   const members: Member[] = []
   let join: string[] = []
-  fleet.prepare(lines.length)
-  for (const [index, line] of lines.entries()) {
+  fleet.prepare(stacks.length)
+  for (const [index, stack] of stacks.entries()) {
     const name = `n${index}`
     const child = fleet.spawn()
-    const { id, addresses } = await child.ask('open', { line, name, join })
+    const { id, addresses } = await child.ask('open', { stack, name, join })
     await child.ask('register', { name: 'shared', version: '2.1.0' })
     members.push({ name, id, child })
     if (index === 0) join = [...addresses]
@@ -50,10 +51,10 @@ async function agree(members: readonly Member[], what: string): Promise<void> {
   }
 }
 
-async function run({ title, lines }: (typeof CLUSTERS)[number]): Promise<void> {
-  const members = await start(lines)
+async function run({ title, stacks }: (typeof CLUSTERS)[number]): Promise<void> {
+  const members = await start(stacks)
   await agree(members, 'the start')
-  for (const how of ['close', 'kill -9'].slice(0, lines.length - 1)) {
+  for (const how of ['close', 'kill -9'].slice(0, stacks.length - 1)) {
     const gone = members.pop()
     if (gone === undefined) return
     if (how === 'close') await gone.child.ask('close')
@@ -63,7 +64,7 @@ async function run({ title, lines }: (typeof CLUSTERS)[number]): Promise<void> {
     const { code } = await gone.child.ended
     if (code !== 0) throw new Error(`${gone.name} ended with ${String(code)} after its close`)
   }
-  print(`${title}: ${lines.length} nodes found each other, and noticed the ones that ended`)
+  print(`${title}: ${stacks.length} nodes found each other, and noticed the ones that ended`)
 }
 
 print(`Node ${process.version}`)

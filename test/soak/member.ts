@@ -25,7 +25,7 @@ export interface Life {
 /** Settings of a member. They apply to all of its processes, one after the other. */
 export interface MemberSettings {
   readonly name: string
-  readonly line: 2 | 3
+  readonly stack: 'default' | 'borrowed'
   /** Never killed or closed, so that it can be measured over the whole run. */
   readonly resident: boolean
   readonly flush: 'eager' | 'period'

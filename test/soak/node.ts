@@ -9,7 +9,7 @@ import { resolveMeshOptions, resolveNodeOptions } from '../../src/transports/lib
 import { ownOrigin, ownParts } from '../../src/transports/libp2p/origin/own-origin.ts'
 import { checkStack, type CheckedStack } from '../../src/transports/libp2p/stack/stack-check.ts'
 import { Libp2pTransport } from '../../src/transports/libp2p/transport.ts'
-import { ANY_PORT, createLibp2p3Node, type Setup } from '../processes/node.ts'
+import { ANY_PORT, createUserNode, type Setup } from '../processes/node.ts'
 
 /** A node whose connections can be counted, dropped and cut. */
 export interface OpenNode {
@@ -31,7 +31,9 @@ export async function openNode(
   tap: (transport: Transport) => void,
 ): Promise<OpenNode> {
   const { name, tracker } = setup
-  const { libp2p, transport } = await (setup.line === 2 ? ownNode(setup, cut) : borrowedNode(setup, cut))
+  const { libp2p, transport } = await (setup.stack === 'default'
+    ? ownNode(setup, cut)
+    : borrowedNode(setup, cut))
   tap(transport)
   // The log keeps a timer for each warning for over ten minutes, which would look like a leak.
   return { registry: await createRegistry({ name, logger: false, ...tracker, transport }), transport, libp2p }
@@ -67,7 +69,7 @@ async function ownNode(setup: Setup, cut: ReadonlySet<string>): Promise<Parts> {
 
 async function borrowedNode(setup: Setup, cut: ReadonlySet<string>): Promise<Parts> {
   const { listen = ANY_PORT, join = [], identityFile, mesh } = setup
-  const libp2p = await createLibp2p3Node({
+  const libp2p = await createUserNode({
     listen,
     ...(mesh?.cluster !== undefined && { cluster: mesh.cluster }),
     refuses: (peer) => cut.has(peer),

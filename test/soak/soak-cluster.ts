@@ -23,11 +23,11 @@ export const PERIODS = {
 const MESH = { maxBackoffMs: 500, memberGraceMs: 3_000 } as const
 
 const SETTINGS: readonly MemberSettings[] = [
-  { name: 'resident-1', line: 2, resident: true, flush: 'period' },
-  { name: 'resident-2', line: 3, resident: true, flush: 'period' },
-  { name: 'guest-1', line: 2, resident: false, flush: 'eager' },
-  { name: 'guest-2', line: 3, resident: false, flush: 'period' },
-  { name: 'guest-3', line: 2, resident: false, flush: 'eager' },
+  { name: 'resident-1', stack: 'default', resident: true, flush: 'period' },
+  { name: 'resident-2', stack: 'borrowed', resident: true, flush: 'period' },
+  { name: 'guest-1', stack: 'default', resident: false, flush: 'eager' },
+  { name: 'guest-2', stack: 'borrowed', resident: false, flush: 'period' },
+  { name: 'guest-3', stack: 'default', resident: false, flush: 'eager' },
 ]
 
 /** A process must end within this time after its registry has closed. */
@@ -159,10 +159,10 @@ export class SoakCluster {
   }
 
   async #open(member: Member, listen?: string): Promise<Pick<Life, 'child' | 'id' | 'address'>> {
-    const { name, line, flush } = member.settings
+    const { name, stack, flush } = member.settings
     const child = this.#fleet.spawn()
     const opened = await child.ask('open', {
-      line,
+      stack,
       name,
       join: this.residents.flatMap(({ life }) => life?.address ?? []),
       identityFile: join(this.#folder, `${name}-${member.generation}`),

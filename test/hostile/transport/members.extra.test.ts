@@ -1,7 +1,7 @@
 import { Uint8ArrayList } from 'uint8arraylist'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { NodeLike } from '../../../src/transports/libp2p/stack/libp2p-node.ts'
-import { createV2, delay, pubsubOf, Recorder, until } from '../../transports/libp2p/harness.ts'
+import { createDefault, delay, pubsubOf, Recorder, until } from '../../transports/libp2p/harness.ts'
 import { startVictim, type Victim } from './victim.ts'
 
 const cleanups: (() => unknown)[] = []
@@ -13,7 +13,7 @@ afterEach(async () => {
 async function startPair(): Promise<{ victim: Victim; attacker: NodeLike }> {
   const victim = await startVictim()
   cleanups.push(() => victim.end())
-  const { transport, node } = await createV2({ join: victim.addresses, advertise: '127.0.0.1:1' })
+  const { transport, node } = await createDefault({ join: victim.addresses, advertise: '127.0.0.1:1' })
   cleanups.push(() => transport.stop())
   await transport.start(new Recorder())
   await until('the nodes are neighbours', async () => {

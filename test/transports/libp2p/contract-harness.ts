@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join as joinPath } from 'node:path'
 import type { Transport } from '../../../src/tracker/ports.ts'
 import type { TransportHarness } from '../contract/fixture.ts'
-import { crash, createV2, resetConnections, type TestTransport } from './harness.ts'
+import { crash, createDefault, resetConnections, type TestTransport } from './harness.ts'
 
 /** The largest yamux window, plus the buffers of both sockets and both nodes. */
 const MAX_BUFFERED_BYTES = 24 * 1024 * 1024
@@ -34,5 +34,5 @@ export async function harnessOf(make: Make): Promise<TransportHarness> {
   }
 }
 
-export const v2: Make = ({ identity, join }, directory) =>
-  createV2({ join, ...(identity === undefined ? {} : { identityFile: joinPath(directory, identity) }) })
+export const makeDefault: Make = ({ identity, join }, directory) =>
+  createDefault({ join, ...(identity === undefined ? {} : { identityFile: joinPath(directory, identity) }) })

@@ -1,7 +1,7 @@
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { transportContract } from '../contract/contract.ts'
-import { harnessOf, v2 } from './contract-harness.ts'
-import { createV3 } from './harness.ts'
+import { harnessOf, makeDefault } from './contract-harness.ts'
+import { createBorrowed } from './harness.ts'
 
 transportContract('a node of the caller', () => {
   const keys = new Map<string, Awaited<ReturnType<typeof generateKeyPair>>>()
@@ -9,7 +9,7 @@ transportContract('a node of the caller', () => {
     const key =
       (identity === undefined ? undefined : keys.get(identity)) ?? (await generateKeyPair('Ed25519'))
     if (identity !== undefined) keys.set(identity, key)
-    return createV3({ join }, key)
+    return createBorrowed({ join }, key)
   })
 })
 
@@ -19,8 +19,8 @@ transportContract('default nodes and nodes of the caller in one cluster', () =>
     created += 1
     // A node with a fixed identity is always a default node, which has an identity file.
     if (identity !== undefined || created % 2 === 0) {
-      return v2({ join, ...(identity === undefined ? {} : { identity }) }, directory)
+      return makeDefault({ join, ...(identity === undefined ? {} : { identity }) }, directory)
     }
-    return createV3({ join })
+    return createBorrowed({ join })
   }),
 )

@@ -1,4 +1,4 @@
 import { transportContract } from '../contract/contract.ts'
-import { harnessOf, v2 } from './contract-harness.ts'
+import { harnessOf, makeDefault } from './contract-harness.ts'
 
-transportContract('libp2p 2', () => harnessOf(v2))
+transportContract('the default node', () => harnessOf(makeDefault))

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { createV2, createV3, delay, Recorder, until } from './harness.ts'
+import { createDefault, createBorrowed, delay, Recorder, until } from './harness.ts'
 
 test.each([
-  ['libp2p 2', createV2],
-  ['libp2p 3', createV3],
-])('a flush resolves when the neighbours have read the last message: %s', async (_line, create) => {
+  ['default', createDefault],
+  ['borrowed', createBorrowed],
+])('a flush resolves when the neighbours have read the last message: %s', async (_stack, create) => {
   const a = await create()
   const heard = new Recorder()
   const b = await create()
@@ -22,7 +22,7 @@ test.each([
 })
 
 test('a flush ends when the transport stops, also with a neighbour that does not answer', async () => {
-  const [a, b] = [await createV2(), await createV2()]
+  const [a, b] = [await createDefault(), await createDefault()]
   await b.transport.start(new Recorder())
   await a.transport.start(new Recorder())
   a.transport.learn(b.transport.id, b.transport.addresses())

@@ -29,7 +29,7 @@ export interface TestTransport {
 }
 
 /** The default transport, with access to its node. */
-export async function createV2(options: Libp2pTransportOptions = {}): Promise<TestTransport> {
+export async function createDefault(options: Libp2pTransportOptions = {}): Promise<TestTransport> {
   const mesh = resolveMeshOptions({ cluster: CLUSTER, ...options })
   const origin = await createDefaultNode(resolveNodeOptions(options), mesh)
   return { transport: new Libp2pTransport(origin, mesh), node: origin.stack.node }
@@ -47,7 +47,7 @@ export const SMALL_GOSSIP: Partial<GossipsubOpts> = {
 }
 
 /** A libp2p node, as a user would build it. */
-export async function createV3Node(
+export async function createUserNode(
   privateKey?: PrivateKey,
   clusters = ['rollcall', CLUSTER, `${CLUSTER}-other`],
 ) {
@@ -69,8 +69,11 @@ export async function createV3Node(
   })
 }
 
-export async function createV3(options: FromLibp2pOptions = {}, key?: PrivateKey): Promise<TestTransport> {
-  const node = await createV3Node(key, [options.cluster ?? CLUSTER])
+export async function createBorrowed(
+  options: FromLibp2pOptions = {},
+  key?: PrivateKey,
+): Promise<TestTransport> {
+  const node = await createUserNode(key, [options.cluster ?? CLUSTER])
   const transport = await fromLibp2p(node, { cluster: CLUSTER, ...options })
   return { transport, node: node as unknown as NodeLike }
 }

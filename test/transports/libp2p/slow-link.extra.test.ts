@@ -7,7 +7,7 @@ import { Monitor } from '../../../src/index.ts'
 import { linkTo } from '../../support/slow-link.ts'
 import { portOf, startRegistry } from './dialling/started-registries.ts'
 import { endpointOf } from '../../../src/transports/libp2p/addresses.ts'
-import { createV2, Recorder, until } from './harness.ts'
+import { createDefault, Recorder, until } from './harness.ts'
 import { internalsOf } from '../../../src/tracker/internals.ts'
 
 /** Nothing listens there, so the nodes find no way around the link. */
@@ -61,8 +61,8 @@ test('a link of 256 kbit/s holds a few seconds of gossip, and the lists agree af
 
 test('a dial may take longer than the 6 s that libp2p allows by default', async () => {
   const [seed, { transport, node }] = [
-    (await createV2()).transport,
-    await createV2({ dialTimeoutMs: 20_000 }),
+    (await createDefault()).transport,
+    await createDefault({ dialTimeoutMs: 20_000 }),
   ]
   for (const each of [seed, transport]) {
     onTestFinished(() => each.stop())

@@ -4,7 +4,7 @@ import { protocolOf } from '../../../src/transports/libp2p/protocols.ts'
 import { libp2pTransport } from '../../../src/transports/libp2p/index.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { waitFor } from '../../support/wait-for.ts'
-import { createV2, createV3, type TestTransport } from './harness.ts'
+import { createDefault, createBorrowed, type TestTransport } from './harness.ts'
 
 async function start(name: string, { transport }: TestTransport) {
   const registry = await createRegistry({ name, transport })
@@ -13,11 +13,11 @@ async function start(name: string, { transport }: TestTransport) {
 }
 
 test.each([
-  [2, createV2],
-  [3, createV3],
-])('on libp2p %i, a node without the view protocol is listed with that reason', async (_, create) => {
+  ['default', createDefault],
+  ['borrowed', createBorrowed],
+])('on the %s node, a node without the view protocol is listed with that reason', async (_, create) => {
   const asking = await start('new', await create())
-  const made = await createV2({ join: asking.addresses })
+  const made = await createDefault({ join: asking.addresses })
   const old = await start('old', made)
   await made.node.unhandle(protocolOf(CLUSTER, 'view'))
   await waitFor(async () => {

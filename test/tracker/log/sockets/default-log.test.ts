@@ -3,7 +3,7 @@ import { createRegistry, createTracker, type CreateTrackerOptions } from '../../
 import { fromLibp2p } from '../../../../src/transports/libp2p/index.ts'
 import { CLUSTER } from '../../../support/cluster-name.ts'
 import { keptLog } from '../../../support/kept-log.ts'
-import { createV3Node } from '../../../transports/libp2p/harness.ts'
+import { createUserNode } from '../../../transports/libp2p/harness.ts'
 
 const SECRET = 'the secret of this year'
 
@@ -46,7 +46,7 @@ describe.each([createRegistry, createTracker])('%o', (create) => {
 
 test('the first line does not guess whether a libp2p node of the program has a secret', async () => {
   const { logger, infos } = keptLog()
-  const transport = await fromLibp2p(await createV3Node(), { cluster: CLUSTER })
+  const transport = await fromLibp2p(await createUserNode(), { cluster: CLUSTER })
   await using _ = await createTracker({ transport, logger })
   expect(infos[0]).toMatch(/has started in the cluster .*, on a libp2p node of the program$/)
 })

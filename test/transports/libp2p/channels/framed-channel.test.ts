@@ -7,7 +7,7 @@ import type { ByteStream } from '../../../../src/transports/libp2p/stack/byte-st
 import type { ConnectionLike } from '../../../../src/transports/libp2p/stack/libp2p-node.ts'
 import { FramedChannel } from '../../../../src/transports/libp2p/channels/framed-channel.ts'
 import { heapUsed } from '../../../support/heap-used.ts'
-import { createV2, createV3, Recorder, delay, until, type TestTransport } from '../harness.ts'
+import { createDefault, createBorrowed, Recorder, delay, until, type TestTransport } from '../harness.ts'
 import { timeoutSignal } from '../../../support/stopwatch.ts'
 
 const cleanups: (() => Promise<unknown>)[] = []
@@ -227,9 +227,9 @@ test('an open channel does not keep old messages in memory', async () => {
 })
 
 describe.each([
-  ['2', createV2],
-  ['3', createV3],
-])('on libp2p %s', (_line, make) => {
+  ['default', createDefault],
+  ['borrowed', createBorrowed],
+])('on the %s node', (_stack, make) => {
   async function pair(
     options = {},
   ): Promise<{ a: TestTransport; b: TestTransport; atA: Recorder; connection: ConnectionLike }> {
@@ -286,8 +286,8 @@ describe.each([
   })
 })
 
-test('on libp2p 3, opening a channel on a busy connection leaves no listener on the signal', async () => {
-  const [a, b] = [await createV3(), await createV3()]
+test('opening a channel on a busy connection leaves no listener on the signal', async () => {
+  const [a, b] = [await createBorrowed(), await createBorrowed()]
   for (const { transport } of [a, b]) cleanups.push(() => transport.stop())
   await a.transport.start(new Recorder())
   await b.transport.start(new Recorder())

@@ -9,7 +9,7 @@ import type { NodeLike } from '../../../../src/transports/libp2p/stack/libp2p-no
 import type { CheckedStack } from '../../../../src/transports/libp2p/stack/stack-check.ts'
 import { resolveMeshOptions } from '../../../../src/transports/libp2p/options.ts'
 import { borrowedOrigin } from '../../../../src/transports/libp2p/origin/borrowed-origin.ts'
-import { createV2 } from '../harness.ts'
+import { createDefault } from '../harness.ts'
 
 const connectionsOf = (node: Partial<NodeLike>) =>
   new Connections(borrowedOrigin({ node } as CheckedStack, resolveMeshOptions({})), new PeerBook())
@@ -72,7 +72,7 @@ test('under load, only a patient check waits for an address that accepts after 1
 
 test('the check of a firewall is patient, and that of a diagnosis is not', async () => {
   using check = vi.spyOn(Connections.prototype, 'checkAddresses').mockResolvedValue(true)
-  const { transport } = await createV2()
+  const { transport } = await createDefault()
   onTestFinished(() => transport.stop())
   expect([await transport.isAccepting?.('a'), await transport.checkAddresses?.('b')]).toEqual([true, true])
   expect(check.mock.calls).toEqual([['a', true], ['b']])

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Registry } from '../../../../src/index.ts'
-import { createV2, createV3, until } from '../harness.ts'
+import { createDefault, createBorrowed, until } from '../harness.ts'
 import { portOf, startRegistry, untilOneCluster } from './started-registries.ts'
 
 /** Passes each connection on to the node that `pick` returns. */
@@ -33,9 +33,9 @@ async function balancer(
 }
 
 test.each([
-  [2, createV2],
-  [3, createV3],
-])('with libp2p %i, groups that joined one load balancer merge', async (_, create) => {
+  ['default', createDefault],
+  ['borrowed', createBorrowed],
+])('with the %s node, groups that joined one load balancer merge', async (_, create) => {
   const [a, b] = [await startRegistry({}), await startRegistry({})]
   let target = a
   const { address, sockets } = await balancer(() => target)
@@ -52,7 +52,7 @@ test.each([
 test.each([[{}], [{ secret: 'correct horse battery staple' }]])(
   'to ask who answers costs few bytes, and a known node sees no connection (%j)',
   async (options) => {
-    const seed = await createV2(options)
+    const seed = await createDefault(options)
     const a = await startRegistry({ transport: seed.transport })
     const { address, sockets } = await balancer(() => a)
     const node = await startRegistry({ ...options, join: address, maxBackoffMs: 100 })

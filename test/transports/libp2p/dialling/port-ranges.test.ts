@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { freePorts } from '../../../support/free-port.ts'
-import { createV2, Recorder, until } from '../harness.ts'
+import { createDefault, Recorder, until } from '../harness.ts'
 import { portOf, startRegistry, untilOneCluster } from './started-registries.ts'
 
 async function occupy(port: number): Promise<void> {
@@ -47,7 +47,7 @@ test('a node passes many ports in use without a warning, and says so when all ar
 test('of a range in advertise, a node tells the port that it took', async () => {
   const { first, range } = await freePorts(3)
   await occupy(first)
-  const { transport, node } = await createV2({
+  const { transport, node } = await createDefault({
     listen: `127.0.0.1:${range}`,
     advertise: `localhost:${range}`,
   })

@@ -3,13 +3,13 @@ import { createServer, type AddressInfo, type Socket } from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { CLUSTER } from '../../../support/cluster-name.ts'
 import { freePort } from '../../../support/free-port.ts'
-import { crash, createV2, createV3, Recorder, until } from '../harness.ts'
+import { crash, createDefault, createBorrowed, Recorder, until } from '../harness.ts'
 import { portOf, startRegistry, untilOneCluster } from './started-registries.ts'
 
 test('a crashed node causes no warning about dials, and is no longer dialled when another has its address', async () => {
   const warnings: string[] = []
   const observer = await startRegistry({}, warnings)
-  const { transport, node } = await createV2({ join: observer.addresses })
+  const { transport, node } = await createDefault({ join: observer.addresses })
   const victim = await startRegistry({ transport })
   await untilOneCluster([observer, victim])
   const listen = `127.0.0.1:${portOf(victim)}`
@@ -26,8 +26,8 @@ test('a crashed node causes no warning about dials, and is no longer dialled whe
 
 /** Starts a transport that has learned of a node at this port. */
 async function dialling(port: number) {
-  const { transport } = await createV2({ dialTimeoutMs: 400 })
-  const { id } = (await createV2()).transport
+  const { transport } = await createDefault({ dialTimeoutMs: 400 })
+  const { id } = (await createDefault()).transport
   const events = new Recorder()
   onTestFinished(() => transport.stop())
   await transport.start(events)
@@ -63,12 +63,12 @@ test('a node that refuses is reported at the second dial, and again after it was
 })
 
 describe.each([
-  ['the default node', createV2],
-  ['a node of the caller', createV3],
+  ['the default node', createDefault],
+  ['a node of the caller', createBorrowed],
 ])('%s dials a node, and another one answers', (_, create) => {
   async function dialOther(cluster: string) {
-    const [{ transport }, other] = [await create({ cluster }), (await createV2({ cluster })).transport]
-    const [events, { id }] = [new Recorder(), (await createV2()).transport]
+    const [{ transport }, other] = [await create({ cluster }), (await createDefault({ cluster })).transport]
+    const [events, { id }] = [new Recorder(), (await createDefault()).transport]
     for (const each of [transport, other]) onTestFinished(() => each.stop())
     await Promise.all([transport.start(events), other.start(new Recorder())])
     transport.learn(id, other.addresses())

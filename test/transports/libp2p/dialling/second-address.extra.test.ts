@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer, type AddressInfo } from 'node:net'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { isAddressMissing } from '../../../support/loopback.ts'
-import { crash, createV2, createV3, Recorder, until, type TestTransport } from '../harness.ts'
+import { crash, createDefault, createBorrowed, Recorder, until, type TestTransport } from '../harness.ts'
 
 const noOtherAddress = await isAddressMissing('127.0.0.2', 'skipping the hosts with two addresses')
 
@@ -14,13 +14,13 @@ async function started(made: TestTransport) {
 }
 
 describe.skipIf(noOtherAddress).each([
-  ['the default node', createV2],
-  ['a node of the caller', createV3],
+  ['the default node', createDefault],
+  ['a node of the caller', createBorrowed],
 ])('%s has a neighbour that dials from 127.0.0.1, and announces 127.0.0.2', (_, create) => {
   async function pair(options: { advertise?: string }) {
     const observer = await started(await create())
     const join = observer.transport.addresses()
-    const peer = await started(await createV2({ listen: '127.0.0.2:0', join, ...options }))
+    const peer = await started(await createDefault({ listen: '127.0.0.2:0', join, ...options }))
     const { id } = peer.transport
     await until('they are neighbours', () => observer.transport.neighbours().includes(id))
     observer.transport.learn(id, peer.transport.addresses())

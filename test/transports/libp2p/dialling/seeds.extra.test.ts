@@ -6,7 +6,7 @@ import type { RollcallErrorCode } from '../../../../src/base/errors.ts'
 import type { Libp2pTransportOptions } from '../../../../src/transports/libp2p/index.ts'
 import { CLUSTER } from '../../../support/cluster-name.ts'
 import { freePort } from '../../../support/free-port.ts'
-import { bytes, createV2, Recorder, until, type TestTransport } from '../harness.ts'
+import { bytes, createDefault, Recorder, until, type TestTransport } from '../harness.ts'
 import { stayOffline } from '../offline.ts'
 
 stayOffline()
@@ -26,7 +26,7 @@ interface Running extends TestTransport {
 const FAST = { maxBackoffMs: 100, dialTimeoutMs: 10_000 }
 
 async function start(options: Libp2pTransportOptions = {}): Promise<Running> {
-  const made = await createV2({ ...FAST, ...options })
+  const made = await createDefault({ ...FAST, ...options })
   const events = new Recorder()
   let dials = 0
   const dial = made.node.dial.bind(made.node)

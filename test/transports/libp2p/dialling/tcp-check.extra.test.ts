@@ -4,8 +4,8 @@ import { afterEach, describe, expect, test } from 'vitest'
 import type { Transport } from '../../../../src/tracker/ports.ts'
 import { checkPort, type CheckLimits } from '../../../../src/transports/libp2p/dialling/tcp-check.ts'
 import {
-  createV2,
-  createV3,
+  createDefault,
+  createBorrowed,
   Recorder,
   resetConnections,
   delay,
@@ -42,9 +42,9 @@ const untilNeighbour = (transport: Transport, peer: string): Promise<void> =>
   until('the child is a neighbour', () => transport.neighbours().includes(peer))
 
 describe.each([
-  ['2', createV2],
-  ['3', createV3],
-])('liveness checks on libp2p %s', (_line, make) => {
+  ['default', createDefault],
+  ['borrowed', createBorrowed],
+])('liveness checks on the %s node', (_stack, make) => {
   /** Kills a neighbour. Returns how long it took until it was reported as dead, ms. */
   async function timeUntilDead(): Promise<number> {
     const peer = await startChild()
@@ -87,7 +87,7 @@ describe.each([
 })
 
 test('the process ends by itself after stop', async () => {
-  const seed = await createV2()
+  const seed = await createDefault()
   await start(seed)
   const peer = await startChild({ join: [...seed.transport.addresses(), '127.0.0.1:1'] })
   await untilNeighbour(seed.transport, peer.id)
@@ -104,7 +104,7 @@ test('the process ends by itself after stop', async () => {
 test('a new node at the address of an old one proves that the old one is dead', async () => {
   const address = `/ip4/127.0.0.1/tcp/${await freePort()}`
   const old = await startChild({ listen: address })
-  const made = await createV2({})
+  const made = await createDefault({})
   const events = await start(made)
   made.transport.learn(old.id, old.addresses)
   await untilNeighbour(made.transport, old.id)
@@ -118,9 +118,9 @@ test('a new node at the address of an old one proves that the old one is dead', 
 })
 
 test('a live neighbour whose connection was reset is not reported as dead', async () => {
-  const a = await createV2()
+  const a = await createDefault()
   const aEvents = await start(a)
-  const b = await createV2({ join: a.transport.addresses() })
+  const b = await createDefault({ join: a.transport.addresses() })
   const bEvents = await start(b)
   await untilNeighbour(a.transport, b.transport.id)
   for (let round = 0; round < 5; round += 1) {
@@ -204,7 +204,7 @@ describe('checkPort', () => {
 })
 
 test('a cheap check opens no connection to a live peer', async () => {
-  const nodes = [await createV2({}), await createV2({})]
+  const nodes = [await createDefault({}), await createDefault({})]
   nodes.sort((a, b) => (a.transport.id < b.transport.id ? -1 : 1))
   // The node with the higher id waits before it dials by itself.
   const [peer, self] = nodes as [TestTransport, TestTransport]

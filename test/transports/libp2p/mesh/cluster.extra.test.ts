@@ -4,8 +4,8 @@ import type { Libp2pTransportOptions } from '../../../../src/transports/libp2p/i
 import {
   bytes,
   crash,
-  createV2,
-  createV3,
+  createDefault,
+  createBorrowed,
   pubsubOf,
   Recorder,
   delay,
@@ -31,7 +31,7 @@ async function start(made: TestTransport): Promise<Running> {
 }
 
 const start2 = async (options: Libp2pTransportOptions = {}): Promise<Running> =>
-  start(await createV2(options))
+  start(await createDefault(options))
 
 /** Gives each node the addresses of all others, as the tracker does. */
 function learnEachOther(nodes: readonly Running[]): void {
@@ -59,11 +59,11 @@ async function publishToAll(from: Running, others: readonly Running[]): Promise<
 }
 
 test.each([
-  ['2', [createV2, createV2, createV2, createV2, createV2]],
-  ['2 and 3', [createV2, createV3, createV2, createV3, createV2]],
+  ['default', [createDefault, createDefault, createDefault, createDefault, createDefault]],
+  ['mixed', [createDefault, createBorrowed, createDefault, createBorrowed, createDefault]],
 ])(
-  'libp2p %s: five nodes with one seed form a full mesh, which survives the death of the seed',
-  async (_line, factories) => {
+  'five %s nodes with one seed form a full mesh, which survives the death of the seed',
+  async (_stack, factories) => {
     const seed = await start(await factories[0]!({}))
     const join = seed.transport.addresses()
     const rest: Running[] = []
@@ -88,11 +88,11 @@ test.each([
 )
 
 test.each([
-  ['2', createV2],
-  ['3', createV3],
+  ['default', createDefault],
+  ['borrowed', createBorrowed],
 ])(
-  'libp2p %s: gossip and sync reach a peer from the moment it is reported as connected',
-  async (_line, make) => {
+  'the %s node: gossip and sync reach a peer from the moment it is reported as connected',
+  async (_stack, make) => {
     for (let n = 0; n < 10; n += 1) {
       const a = await start(await make({}))
       const b = await make({ join: a.transport.addresses() })
@@ -231,7 +231,7 @@ test('libp2p’s data about a forgotten peer is deleted, but not while the peer 
 test('twenty dead seeds cost few dials', async () => {
   const dead: string[] = []
   for (let n = 0; n < 20; n += 1) dead.push(`127.0.0.1:${String(1 + n)}`)
-  const made = await createV2({ join: dead })
+  const made = await createDefault({ join: dead })
   let dials = 0
   const dial = made.node.dial.bind(made.node)
   Object.assign(made.node, {
@@ -251,11 +251,11 @@ test('twenty dead seeds cost few dials', async () => {
 })
 
 test.each([
-  ['2', 'outbound', createV2],
-  ['2', 'inbound', createV2],
-  ['3', 'outbound', createV3],
-  ['3', 'inbound', createV3],
-] as const)('libp2p %s: replaces an %s gossip stream that was reset', async (_line, direction, make) => {
+  ['default', 'outbound', createDefault],
+  ['default', 'inbound', createDefault],
+  ['borrowed', 'outbound', createBorrowed],
+  ['borrowed', 'inbound', createBorrowed],
+] as const)('the %s node: replaces an %s gossip stream that was reset', async (_stack, direction, make) => {
   const a = await start(await make({ watchdogPeriodMs: 100 }))
   const b = await start(await make({ watchdogPeriodMs: 60_000, join: a.transport.addresses() }))
   learnEachOther([a, b])
@@ -279,8 +279,8 @@ test.each([
 
 describe('when a bad network loses part of the connection set-up', () => {
   const kinds = [
-    ['2', createV2],
-    ['3', createV3],
+    ['default', createDefault],
+    ['borrowed', createBorrowed],
   ] as const
 
   /** Drops some calls of a method, as if the network lost what they send. Returns how often the method was called. */
@@ -300,26 +300,29 @@ describe('when a bad network loses part of the connection set-up', () => {
 
   const identifyOf = (node: TestTransport['node']): object => (node.services as { identify: object }).identify
 
-  test.each(kinds)('libp2p %s: a lost identify is repeated on the same connection', async (_line, make) => {
-    const a = await make({ memberGraceMs: 3_000 })
-    const b = await make({ memberGraceMs: 3_000 })
-    const identifyCalls = [a, b].map(({ node }) =>
-      dropCalls(identifyOf(node), 'identify', (call) => call === 1),
-    )
-    let opened = 0
-    a.node.addEventListener('connection:open', () => (opened += 1))
-    const both = [await start(a), await start(b)]
-    both[0]!.transport.learn(b.transport.id, b.transport.addresses())
-    await until('the nodes are neighbours', () => both.every(({ events }) => events.links.length > 0))
-    expect(opened).toBe(1)
-    expect(identifyCalls.map((count) => count())).toEqual([2, 2])
-    await publishToAll(both[0]!, [both[1]!])
-    await publishToAll(both[1]!, [both[0]!])
-  })
+  test.each(kinds)(
+    'the %s node: a lost identify is repeated on the same connection',
+    async (_stack, make) => {
+      const a = await make({ memberGraceMs: 3_000 })
+      const b = await make({ memberGraceMs: 3_000 })
+      const identifyCalls = [a, b].map(({ node }) =>
+        dropCalls(identifyOf(node), 'identify', (call) => call === 1),
+      )
+      let opened = 0
+      a.node.addEventListener('connection:open', () => (opened += 1))
+      const both = [await start(a), await start(b)]
+      both[0]!.transport.learn(b.transport.id, b.transport.addresses())
+      await until('the nodes are neighbours', () => both.every(({ events }) => events.links.length > 0))
+      expect(opened).toBe(1)
+      expect(identifyCalls.map((count) => count())).toEqual([2, 2])
+      await publishToAll(both[0]!, [both[1]!])
+      await publishToAll(both[1]!, [both[0]!])
+    },
+  )
 
   test.each(kinds)(
-    'libp2p %s: a member that cannot be identified, or has no gossip stream, is disconnected and dialled again',
-    async (_line, make) => {
+    'the %s node: a member that cannot be identified, or has no gossip stream, is disconnected and dialled again',
+    async (_stack, make) => {
       for (const lost of ['identify', 'gossip'] as const) {
         const a = await make({ memberGraceMs: 1_000 })
         const b = await make({ memberGraceMs: 60_000 })
@@ -344,8 +347,8 @@ describe('when a bad network loses part of the connection set-up', () => {
   )
 
   test('a libp2p node that the caller created keeps its connections to peers that it cannot identify', async () => {
-    const a = await start(await createV3({ memberGraceMs: 100 }))
-    const b = await createV3({ memberGraceMs: 60_000 })
+    const a = await start(await createBorrowed({ memberGraceMs: 100 }))
+    const b = await createBorrowed({ memberGraceMs: 60_000 })
     dropCalls(identifyOf(a.node), 'identify', () => true)
     await start(b)
     await b.node.dial(a.node.getMultiaddrs()[0], { signal: timeoutSignal(5_000) })
@@ -357,9 +360,9 @@ describe('when a bad network loses part of the connection set-up', () => {
 
 describe('stop', () => {
   test.each([
-    ['2', createV2],
-    ['3', createV3],
-  ])('libp2p %s: is fast, and the last published message still arrives', async (_line, make) => {
+    ['default', createDefault],
+    ['borrowed', createBorrowed],
+  ])('the %s node: is fast, and the last published message still arrives', async (_stack, make) => {
     for (let n = 0; n < 5; n += 1) {
       const a = await start(await make({}))
       const b = await start(await make({ join: a.transport.addresses() }))

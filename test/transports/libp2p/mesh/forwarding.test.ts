@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { bytes, createV2, pubsubOf, Recorder, until } from '../harness.ts'
+import { bytes, createDefault, pubsubOf, Recorder, until } from '../harness.ts'
 
 async function start(join: readonly string[] = []) {
-  const { transport, node } = await createV2({ join })
+  const { transport, node } = await createDefault({ join })
   const events = new Recorder()
   onTestFinished(() => transport.stop())
   await transport.start(events)

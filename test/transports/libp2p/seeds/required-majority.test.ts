@@ -10,7 +10,7 @@ import { serveHttp } from '../../../../src/http/index.ts'
 import { CLUSTER } from '../../../support/cluster-name.ts'
 import { freePort } from '../../../support/free-port.ts'
 import { portOf, startRegistry, untilOneCluster } from '../dialling/started-registries.ts'
-import { createV3Node, until } from '../harness.ts'
+import { createUserNode, until } from '../harness.ts'
 
 const OTHER_NAME = { cluster: `${CLUSTER}-other` }
 const MISTAKES = [
@@ -192,7 +192,7 @@ test('the option holds for a libp2p node that the caller built', async () => {
   const other = await start({ ...OTHER_NAME, requireSeedMajority: false })
   const options = { ...OTHER_NAME, join: [...addresses], requireSeedMajority: true }
   const warnings: string[] = []
-  const node = await startRegistry({ transport: await fromLibp2p(await createV3Node(), options) }, warnings)
+  const node = await startRegistry({ transport: await fromLibp2p(await createUserNode(), options) }, warnings)
   const result = node.whenReady()
   await untilOneCluster([node, other.node])
   await untilOutvoted([{ warnings }])

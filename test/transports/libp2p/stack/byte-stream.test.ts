@@ -4,11 +4,11 @@ import type { Stream } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import { byteStreamOf, type ByteStream } from '../../../../src/transports/libp2p/stack/byte-stream.ts'
 import { timeoutSignal } from '../../../support/stopwatch.ts'
-import { createV2, until } from '../harness.ts'
+import { createDefault, until } from '../harness.ts'
 
 /** Both ends of a stream between two default nodes. */
 async function openStream() {
-  const [a, b] = [(await createV2()).node, (await createV2()).node]
+  const [a, b] = [(await createDefault()).node, (await createDefault()).node]
   for (const node of [a, b]) {
     onTestFinished(() => node.stop())
     await node.start()

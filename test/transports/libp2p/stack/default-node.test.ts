@@ -3,12 +3,12 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { resolveMeshOptions, resolveNodeOptions } from '../../../../src/transports/libp2p/options.ts'
 import { defaultNodeSettings } from '../../../../src/transports/libp2p/default-node.ts'
 import { ownParts } from '../../../../src/transports/libp2p/origin/own-origin.ts'
-import { createV2, pubsubOf } from '../harness.ts'
+import { createDefault, pubsubOf } from '../harness.ts'
 
 const openConnection = () => Object.assign(new EventTarget(), { status: 'open' }) as never
 
 test('a node announces a public address at which it listens', async () => {
-  const { transport, node } = await createV2()
+  const { transport, node } = await createDefault()
   const getAddrs = () => [multiaddr('/ip4/8.8.4.4/tcp/7400')]
   Object.assign(node.components!.transportManager!, { getAddrs })
   expect(transport.addresses()).toEqual(['/ip4/8.8.4.4/tcp/7400'])
@@ -49,7 +49,7 @@ interface PeerExchange {
 }
 
 test('the peer records that a neighbour offers are ignored, whatever its score', async () => {
-  const { node, transport } = await createV2()
+  const { node, transport } = await createDefault()
   onTestFinished(() => node.stop())
   await node.start()
   const pubsub = pubsubOf(node) as ReturnType<typeof pubsubOf> & PeerExchange

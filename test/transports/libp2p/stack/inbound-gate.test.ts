@@ -2,7 +2,7 @@ import { connect } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { endpointOf } from '../../../../src/transports/libp2p/addresses.ts'
-import { createV2, Recorder, until } from '../harness.ts'
+import { createDefault, Recorder, until } from '../harness.ts'
 
 const CONNECTIONS = 10
 const PER_SECOND = 2
@@ -16,7 +16,7 @@ const TURN_MS = 10
 const HELLO = '\u0013/multistream/1.0.0\n'
 
 test('a busy node admits a connection in each turn of its event loop, so that a cluster can start on one machine', async () => {
-  const { transport } = await createV2({})
+  const { transport } = await createDefault({})
   onTestFinished(() => transport.stop())
   await transport.start(new Recorder())
   const endpoint = endpointOf(transport.addresses()[0]!)!
@@ -38,7 +38,7 @@ test('a busy node admits a connection in each turn of its event loop, so that a 
 })
 
 test('maxHandshakesPerSecond: when one address opens connections faster than this, their handshakes wait', async () => {
-  const { transport } = await createV2({ maxHandshakesPerSecond: PER_SECOND })
+  const { transport } = await createDefault({ maxHandshakesPerSecond: PER_SECOND })
   onTestFinished(() => transport.stop())
   await transport.start(new Recorder())
   const { host, port } = endpointOf(transport.addresses()[0]!)!

@@ -13,7 +13,7 @@ import { fromLibp2p, libp2pTransport, swarmKey } from '../../../../src/transport
 import type { Libp2pNode } from '../../../../src/transports/libp2p/index.ts'
 import { startFailure } from '../../../../src/transports/libp2p/stack/node-lifecycle.ts'
 import * as libp2p2 from '../../../libp2p2/index.ts'
-import { bytes, createV2, createV3Node, pubsubOf, Recorder, SMALL_GOSSIP, until } from '../harness.ts'
+import { bytes, createDefault, createUserNode, pubsubOf, Recorder, SMALL_GOSSIP, until } from '../harness.ts'
 
 const cleanups: (() => unknown)[] = []
 afterEach(async () => {
@@ -68,7 +68,7 @@ describe('a node with incompatible parts is rejected, and the error names the pa
 
   test('no identify', async () => {
     // Gossipsub 17 requires identify when the node is created, so the test removes it afterwards.
-    const node = await createV3Node()
+    const node = await createUserNode()
     const { pubsub } = node.services
     expect(await refusalMessage({ peerId: node.peerId, status: node.status, services: { pubsub } })).toMatch(
       /not a node of libp2p/,
@@ -79,7 +79,7 @@ describe('a node with incompatible parts is rejected, and the error names the pa
 })
 
 describe('a libp2p node of the caller', () => {
-  const create = createV3Node
+  const create = createUserNode
 
   test('is started and stopped by the transport if it was not started', async () => {
     const node = await create()
@@ -177,7 +177,7 @@ describe('a libp2p node of the caller', () => {
   })
 })
 
-const createOpenV3Node = () =>
+const createOpenNode = () =>
   createLibp2p({
     addresses: listen,
     transports: [tcp()],
@@ -188,7 +188,7 @@ const createOpenV3Node = () =>
 
 test('gossipsub 17 without allowedTopics is reported', async () => {
   const events = new Recorder()
-  const node = await createOpenV3Node()
+  const node = await createOpenNode()
   const transport = await fromLibp2p(node)
   cleanups.push(
     () => node.stop(),
@@ -200,12 +200,12 @@ test('gossipsub 17 without allowedTopics is reported', async () => {
 })
 
 test.each([
-  ['the default node', 0, async () => (await createV2({ cluster: 'shop' })).node],
-  ['gossipsub 17 without allowedTopics', 1, createOpenV3Node],
+  ['the default node', 0, async () => (await createDefault({ cluster: 'shop' })).node],
+  ['gossipsub 17 without allowedTopics', 1, createOpenNode],
 ])('%s stores %i messages of a foreign topic', async (_, count, create) => {
   const topic = 'rollcall/shop/2'
   const node = (await create()) as Parameters<typeof pubsubOf>[0]
-  const sender = await createOpenV3Node()
+  const sender = await createOpenNode()
   cleanups.push(
     () => node.stop(),
     () => sender.stop(),
@@ -235,14 +235,14 @@ test.each([
 })
 
 test('a gossipsub that does not accept the topic of the cluster is rejected', async () => {
-  const node = await createV3Node()
+  const node = await createUserNode()
   await expect(fromLibp2p(node, { cluster: 'shop' })).rejects.toMatchObject({
     code: 'ROLLCALL_STACK_MISMATCH',
     message: expect.stringContaining("add 'rollcall/shop/2'") as string,
   })
 })
 
-test('a libp2p 3 node with the swarm key joins a cluster that has a secret', async () => {
+test('a libp2p node with the swarm key joins a cluster that has a secret', async () => {
   const secret = 'correct horse battery staple'
   const a = await libp2pTransport({ secret })
   const node = await createLibp2p({

@@ -11,9 +11,9 @@ import { libp2pTransport } from '../../../../src/transports/libp2p/index.ts'
 import { encodeState, type KnownPeer } from '../../../../src/transports/libp2p/storage/state-file.ts'
 import {
   crash,
-  createV2,
-  createV3,
-  createV3Node,
+  createDefault,
+  createBorrowed,
+  createUserNode,
   Recorder,
   delay,
   until,
@@ -103,7 +103,7 @@ describe('a node that restarts while no seed is running', () => {
     const seed = await open({})
     const other = await open({ join: seed.addresses })
     const options = { stateFile, join: seed.addresses }
-    const first = await createV2(options)
+    const first = await createDefault(options)
     const running = await start(first)
     await until('the seed is a neighbour', () => running.transport.neighbours().includes(seed.tracker.id))
     running.transport.learn(other.tracker.id, other.addresses)
@@ -118,43 +118,43 @@ describe('a node that restarts while no seed is running', () => {
   })
 
   test('finds a new node at the address of an old one', async () => {
-    const other = await start(await createV2())
+    const other = await start(await createDefault())
     const [listen] = other.transport.addresses()
-    const first = await start(await createV2({ stateFile, join: listen! }))
+    const first = await start(await createDefault({ stateFile, join: listen! }))
     await untilNeighbours(first, other)
     await untilSaved(other.transport.id)
     await first.transport.stop()
     await other.transport.stop()
-    const successor = await start(await createV2({ listen: listen! }))
+    const successor = await start(await createDefault({ listen: listen! }))
     expect(successor.transport.id).not.toBe(other.transport.id)
-    const again = await start(await createV2({ stateFile }))
+    const again = await start(await createDefault({ stateFile }))
     await untilNeighbours(again, successor)
     expect(again.events.codes()).toEqual([])
     await untilSaved(successor.transport.id)
     expect(await savedPeers()).toEqual([{ id: successor.transport.id, addresses: [listen] }])
   })
 
-  test('finds them on a libp2p 3 node of the caller', async () => {
+  test('finds them on a libp2p node of the caller', async () => {
     const key = await generateKeyPair('Ed25519')
-    const other = await start(await createV2())
-    const first = await start(await createV3({ stateFile, join: other.transport.addresses() }, key))
+    const other = await start(await createDefault())
+    const first = await start(await createBorrowed({ stateFile, join: other.transport.addresses() }, key))
     await untilNeighbours(first, other)
     await untilSaved(other.transport.id)
     await first.transport.stop()
-    const again = await start(await createV3({ stateFile }, key))
+    const again = await start(await createBorrowed({ stateFile }, key))
     await untilNeighbours(again, other)
   })
 
   test('finds them when two nodes share one file: the last write wins', async () => {
-    const other = await start(await createV2())
+    const other = await start(await createDefault())
     const options = { stateFile, join: other.transport.addresses() }
-    const both = [await start(await createV2(options)), await start(await createV2(options))]
+    const both = [await start(await createDefault(options)), await start(await createDefault(options))]
     for (const each of both) await untilNeighbours(each, other)
     await untilSaved(other.transport.id)
     await Promise.all(both.map(({ transport }) => transport.stop()))
     await untilSaved(other.transport.id)
     await until('only the file is left', async () => (await readdir(folder)).join() === 'state.json')
-    await untilNeighbours(await start(await createV2({ stateFile })), other)
+    await untilNeighbours(await start(await createDefault({ stateFile })), other)
   })
 })
 
@@ -178,8 +178,8 @@ describe('an invalid file is renamed and reported once, and the node works witho
   ]
 
   async function expectReported(why: string, isReplaced = false): Promise<void> {
-    const other = await start(await createV2())
-    const node = await start(await createV2({ stateFile, join: other.transport.addresses() }))
+    const other = await start(await createDefault())
+    const node = await start(await createDefault({ stateFile, join: other.transport.addresses() }))
     await untilNeighbours(node, other)
     await until('the problem is reported', () => node.events.problems.length > 0)
     expect(node.events.problems).toHaveLength(1)
@@ -227,21 +227,21 @@ test('an invalid file is reported to listeners that are added after the registry
 test('a failed start leaves the file unchanged', async () => {
   const text = encodeState(CLUSTER, await fakePeers(3))
   await writeFile(stateFile, text)
-  const other = await start(await createV2())
-  const node = await createV2({ stateFile, listen: other.transport.addresses() })
+  const other = await start(await createDefault())
+  const node = await createDefault({ stateFile, listen: other.transport.addresses() })
   await expect(node.transport.start(new Recorder())).rejects.toMatchObject({ code: 'ROLLCALL_START_FAILED' })
   await node.transport.stop()
   expect(await readFile(stateFile, 'utf8')).toBe(text)
 })
 
 test('a node that finds no new peers does not write the file', async () => {
-  const other = await start(await createV2())
-  const first = await start(await createV2({ stateFile, join: other.transport.addresses() }))
+  const other = await start(await createDefault())
+  const first = await start(await createDefault({ stateFile, join: other.transport.addresses() }))
   await untilNeighbours(first, other)
   await untilSaved(other.transport.id)
   await first.transport.stop()
   const before = await stat(stateFile)
-  const again = await start(await createV2({ stateFile }))
+  const again = await start(await createDefault({ stateFile }))
   await untilNeighbours(again, other)
   await delay(1_200)
   await again.transport.stop()
@@ -253,8 +253,8 @@ test('a symbolic link to the file stays a link', async () => {
   const target = join(folder, 'volume.json')
   await writeFile(target, encodeState(CLUSTER, []))
   await symlink(target, stateFile)
-  const other = await start(await createV2())
-  const node = await start(await createV2({ stateFile, join: other.transport.addresses() }))
+  const other = await start(await createDefault())
+  const node = await start(await createDefault({ stateFile, join: other.transport.addresses() }))
   await untilNeighbours(node, other)
   await untilSaved(other.transport.id)
   expect(await readFile(target, 'utf8')).toContain(other.transport.id)
@@ -287,7 +287,7 @@ describe('rejects an invalid stateFile', () => {
       const options = { stateFile: value as string }
       await expect(libp2pTransport(options)).rejects.toMatchObject(refused)
       await expect(createRegistry(options)).rejects.toMatchObject(refused)
-      await expect(fromLibp2p(await createV3Node(), options)).rejects.toMatchObject(refused)
+      await expect(fromLibp2p(await createUserNode(), options)).rejects.toMatchObject(refused)
     },
   )
 

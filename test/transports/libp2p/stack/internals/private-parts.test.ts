@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { fromLibp2p } from '../../../../../src/transports/libp2p/index.ts'
 import { serverOf, type Listener } from '../../../../../src/transports/libp2p/stack/internals/tcp-server.ts'
 import { CLUSTER } from '../../../../support/cluster-name.ts'
-import { createV2, createV3, pubsubOf } from '../../harness.ts'
+import { createDefault, createBorrowed, pubsubOf } from '../../harness.ts'
 
 // The default node uses these parts without a check. An update of its packages must keep them.
 
@@ -16,7 +16,7 @@ test.each(['pipePeerReadStream', 'createOutboundStream', 'sendRpc', 'handleRecei
 test.each(['peers', 'streamsInbound', 'streamsOutbound', 'direct', 'opts'])(
   'gossipsub has the field %s',
   async (name) => {
-    const { node } = await createV2()
+    const { node } = await createDefault()
     expect(pubsubOf(node)).toHaveProperty(name, expect.anything())
   },
 )
@@ -32,7 +32,7 @@ test('a TCP listener takes its sockets from the event connection of its server',
 test('a node of the caller gets a warning only if its gossipsub lacks a field', async () => {
   const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
   onTestFinished(() => warn.mockRestore())
-  const { node } = await createV3()
+  const { node } = await createBorrowed()
   await fromLibp2p(node, { cluster: CLUSTER })
   expect(warn.mock.calls).toEqual([])
   for (const field of ['peers', 'streamsInbound', 'streamsOutbound', 'direct', 'opts']) {
