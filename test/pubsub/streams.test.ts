@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { cluster, simulate, type SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { internalsOf } from '../../src/tracker/internals.ts'
 import type { Channel } from '../../src/tracker/ports.ts'
@@ -84,6 +84,40 @@ it('a sender that its node does not list is refused, and so is a receiver that d
     expect(await send([numbered(0)], { sender: 'unlisted' })).toEqual(['reset'])
     expect(await send([], { receiver: 'gone' })).toEqual(['closed'])
     expect(member.seen).toEqual([])
+  }))
+
+it('whenReady waits for the stream of each sender', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b] = (await cluster(2, { net })) as [SimNode, SimNode]
+    const open = a.transport.open.bind(a.transport)
+    const opensAt = net.clock.now() + 3_000
+    a.transport.open = (peer, purpose, signal) =>
+      purpose === 'pubsub' && net.clock.now() < opensAt
+        ? Promise.reject(new Error('not yet'))
+        : open(peer, purpose, signal)
+    listen(a)
+    await net.settle(listen(b).pubsub.whenReady())
+    expect(net.clock.now() - opensAt).toSatisfy((ms: number) => ms > 0 && ms < 1_100)
+  }))
+
+it('a sender that never had a stream causes one gap each time that it goes', () =>
+  withPeer(async ({ net, member, peer }) => {
+    await net.settle(member.pubsub.whenReady())
+    for (const count of [1, 2]) {
+      peer.stall(60_000)
+      await net.run(90_000)
+      expect(member.seen).toEqual(Array(count).fill(`gap ${peer.id}`))
+    }
+  }))
+
+it('a stream ends as soon as its node is no longer allowed', () =>
+  withPeer(async ({ net, member, peer, send }) => {
+    const answers = await send([numbered(0)])
+    member.node.transport.allows = () => false
+    vi.spyOn(member.node.transport, 'accessVersion', 'get').mockReturnValue(1)
+    await net.run(1_600)
+    expect([answers.at(-1), member.seen]).toEqual(['reset', [0, `gap ${peer.id}`]])
+    expect(await send([numbered(1)])).toEqual(['reset'])
   }))
 
 it('a goodbye that overtakes the last messages causes no gap, unless the mark stays away', async () => {
