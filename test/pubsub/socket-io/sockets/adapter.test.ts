@@ -336,7 +336,9 @@ describe('a server', () => {
   test('that is closed delays nobody, and a new one can follow it on its node', async () => {
     const { all, io } = await startThree()
     const [a, b] = all
-    expect(() => new Server({ adapter: createAdapter(b.tracker) })).toThrow(/another Socket.IO server/)
+    expect(() => new Server({ adapter: createAdapter(b.tracker) })).toThrow(
+      'The namespace is "/": another Socket.IO server',
+    )
     b.socket.on('disconnect', () => b.io.emit('left'))
     const old = b.io.of('/').adapter
     await b.io.close()
@@ -359,6 +361,16 @@ describe('a server', () => {
       expect(await io.serverSideEmitWithAck('ask')).toEqual([])
     }
   })
+})
+
+test('io.adapter replaces the adapter of a running server', async () => {
+  const { all, io, logs } = await startThree()
+  const other = await addSite(all[0])
+  other.io.adapter(createAdapter(other.tracker))
+  const { log } = await seat(other)
+  expect(await io.timeout(NEVER_MS).fetchSockets()).toHaveLength(4)
+  await logs()
+  await expect.poll(() => log).toEqual([['end']])
 })
 
 test('createAdapter takes a registry, and refuses what is no node or no option', async () => {
