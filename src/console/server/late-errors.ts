@@ -2,31 +2,30 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { currentContext, type Context } from '../../base/context.ts'
 import { ownerOf, type CallbackOwner } from '../../base/owned-callbacks.ts'
 
-let owners: AsyncLocalStorage<CallbackOwner> | undefined
+const owners = new AsyncLocalStorage<CallbackOwner>()
+let wrapper: unknown
 
 /** Returns the context of this moment, in which unhandled rejections go to the owner and not to the program. */
-export function scopeOf(owner: CallbackOwner): Context {
-  owners ??= divertRejections()
-  return owners.run(owner, currentContext)
-}
+export const scopeOf = (owner: CallbackOwner): Context => owners.run(owner, currentContext)
 
 /**
  * A `repl` gets a rejection only if the program has no listener of `unhandledRejection`, and such a listener often exits. One
- * listener cannot keep an event from the others, so `emit` is wrapped. It stays, as the timers of a session do.
+ * listener cannot keep an event from the others, so `emit` is wrapped. It stays, as the timers of a session do. Call this before
+ * each line, because signal-exit puts back the `emit` that it found when it was loaded.
  */
-function divertRejections(): AsyncLocalStorage<CallbackOwner> {
-  const storage = new AsyncLocalStorage<CallbackOwner>()
+export function divertRejections(): void {
   const emit = Reflect.get(process, 'emit') as (...args: unknown[]) => boolean
-  Reflect.set(process, 'emit', function (this: unknown, ...args: unknown[]): boolean {
+  if (emit === wrapper) return
+  wrapper = function (this: unknown, ...args: unknown[]): boolean {
     const [event, reason, promise] = args
-    const owner = event === 'unhandledRejection' ? storage.getStore() : undefined
+    const owner = event === 'unhandledRejection' ? owners.getStore() : undefined
     // A function of the program that was called at the prompt may have started a server, whose errors are the program's.
     if (owner === undefined || (owner.hasLeft && (ownerOf(promise) ?? ownerOf(reason)) === undefined))
       return emit.apply(this, args)
     owner.report(reason)
     return true
-  })
-  return storage
+  }
+  Reflect.set(process, 'emit', wrapper)
 }
 
 export type Schedule = (callback: unknown, ...args: unknown[]) => unknown

@@ -11,7 +11,7 @@ import { Evaluator, type Outcome } from './code/evaluate.ts'
 import { functionsToHoist, splitPaste } from './code/statements.ts'
 import { readInput, type Reading } from './code/syntax.ts'
 import { setStoppableInterval } from './code/time-limit.ts'
-import { catching, scopeOf, type Schedule } from './late-errors.ts'
+import { catching, divertRejections, scopeOf, type Schedule } from './late-errors.ts'
 import { completeNames } from './name-completion.ts'
 import { nodeRepl, startRepl } from './node-repl.ts'
 import { PipedScript } from './piped-script.ts'
@@ -220,6 +220,7 @@ export class Prompt implements CallbackOwner {
 
   /** Like `Evaluator.evaluate`, but waits for a function of the console that takes its time. */
   #evaluate(input: Reading, signal?: AbortSignal): Outcome | Promise<Outcome> {
+    divertRejections()
     const outcome = this.#evaluator.evaluate(input, signal)
     if (!('value' in outcome) || !this.#commands.isAwaited(outcome.value)) return outcome
     return outcome.value.then(

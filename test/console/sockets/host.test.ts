@@ -76,6 +76,17 @@ onShell(
   },
 )
 
+onShell('a library that puts back an earlier process.emit does not give a typo to the program', async () => {
+  const setUp = `process.on('unhandledRejection', () => process.exit(1))
+    const { emit } = process
+    globalThis.restore = () => void (process.emit = emit)`
+  const { path } = await startHost(undefined, setUp)
+  const { enter } = terminal(path)
+  await enter('restore(); 6 * 7\r', '42')
+  await enter(`${TYPOS[2]}\r`, 'typo is not defined')
+  expect(await runLines(path, `restore()\n${TYPOS[2]}\n`)).toMatch('typo is not defined')
+})
+
 onShell('after a visit, a crash still writes a report', async () => {
   const host = await startHost((folder) => ['--report-uncaught-exception', `--report-dir=${folder}`])
   const reports = async () => (await readdir(host.folder)).filter((name) => name.startsWith('report.'))
