@@ -24,7 +24,7 @@ import { versionAt, workingTree } from './versions.ts'
 //
 // It then plays as many fleets: servers with limited capacity, their callers, and one or two faults from
 // `fleets/faults.ts`. A fleet takes about two seconds. It counts the calls of the real client that fail with the defaults, on
-// both commits. 0.10.0 plays with `safeRollouts: true` and a stand-in for its client: see `fleets/clients.ts`. If the working
+// both commits. If the working
 // servers are at most 95 % busy, no fleet may be clearly worse than on the other commit. Each is also played with
 // `safeRollouts: false`, which must not be clearly better. `fleets/judge.ts` has the margin and the allowances.
 //

@@ -1,5 +1,5 @@
 import type { createFetch } from '../../../src/calls/http/index.ts'
-import type { Balance, Registry, ServicePick } from '../../../src/index.ts'
+import type { Balance, Registry } from '../../../src/index.ts'
 import type { VirtualClock } from '../../../src/testing/index.ts'
 import type { Fault } from './faults.ts'
 
@@ -55,11 +55,8 @@ export function realClient(create: typeof createFetch, { registry, clock, balanc
   }
 }
 
-/**
- * A client that uses `acquire`. One that reports only errors is a user's own. The other stands in for the client of 0.10.0, which
- * cannot run on virtual time. A test shows that it agrees with the real client.
- */
-export function pickingClient({ registry, clock, balance, habits, reach }: Setup): Client {
+/** A client of a user's own. It uses `acquire`, and reports only errors. */
+export function pickingClient({ registry, clock, balance, reach }: Setup): Client {
   const selector = registry.select('Web', '^1.0.0', { balance })
   return async ({ path, key, leavesMs }) => {
     const pick = selector.acquire(key)
@@ -67,22 +64,8 @@ export function pickingClient({ registry, clock, balance, habits, reach }: Setup
     const endMs = Math.min(ms, leavesMs, TIMEOUT_MS)
     const end = endMs === ms ? status : endMs === leavesMs ? 'left' : 'timeout'
     await new Promise<void>((resolve) => void clock.setTimer(resolve, endMs))
-    report(pick, end, habits)
+    if (end === 'timeout' || (end !== 'left' && end >= 500)) pick.report('error')
+    pick.release()
     return end
   }
-}
-
-function report(pick: ServicePick, end: End, habits: readonly Fault['client'][]): void {
-  if (habits.includes('reports only errors')) {
-    if (end === 'timeout' || (end !== 'left' && end >= 500)) pick.report('error')
-  } else if (end === 'left') pick.note('abandoned')
-  else if (end === 'timeout') {
-    if (habits.includes('has a time limit of its own')) pick.note('overdue')
-    else pick.report('error')
-  } else {
-    if (end >= 500) pick.note('server-error')
-    else pick.endTrial?.(end >= 400)
-    pick.report(end === 503 ? 'error' : 'ok')
-  }
-  pick.release()
 }

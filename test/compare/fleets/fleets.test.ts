@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { createFetch } from '../../../src/calls/http/index.ts'
 import * as testing from '../../../src/testing/index.ts'
-import { FAULTS } from './faults.ts'
+import type { FAULTS } from './faults.ts'
 import { drawFleet, type Fleet } from './fleet.ts'
 import { complaintsAbout, hasRoom, isClearlyWorse } from './judge.ts'
 import { play } from './play.ts'
@@ -64,15 +64,6 @@ test.each<[string, Fleet]>([
   expect(plain).toBeGreaterThan(0.05)
   expect(safe).toBeLessThan(0.02)
 })
-
-test.each(Object.keys(FAULTS) as (keyof typeof FAULTS)[])(
-  'the stand-in for the client of 0.10.0 fails as many calls as the real client if %s',
-  async (name) => {
-    const fleet = fleetWith([name, 'a server hangs'], { old: 2, fresh: 2, load: 0.25 })
-    const standIn = await play({ ...code, serveInMemory: undefined }, fleet, undefined, 1)
-    expect(await play(code, fleet, undefined, 1)).toBeCloseTo(standIn, 3)
-  },
-)
 
 test.each([true, false])(
   'servers fail no call at half of their capacity, and many above it (sheds: %s)',

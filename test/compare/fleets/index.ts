@@ -70,9 +70,7 @@ async function sharesOf(code: Code, fleet: Fleet, days: number): Promise<Shares>
     for (let day = 1; day <= days; day++) shares.push(await play(code, fleet, safeRollouts, day))
     return meanOf(shares)
   }
-  // The release 0.10.0 is measured at its best, which is with the option.
-  const safe = await shareWith(code.serveInMemory === undefined ? true : undefined)
-  return { safe, plain: await shareWith(false) }
+  return { safe: await shareWith(undefined), plain: await shareWith(false) }
 }
 
 function summarize(title: string, all: readonly Comparison[]): void {

@@ -7,7 +7,7 @@ import { CALLS_PER_SECOND } from './server.ts'
 export interface Shares {
   /** With `safeRollouts: false`. */
   readonly plain: number
-  /** With the default. On 0.10.0, with `safeRollouts: true`. */
+  /** With the default. */
   readonly safe: number
 }
 

@@ -5,9 +5,8 @@ import { CALLS_PER_PAGE, type Request } from './faults.ts'
 import { capacitiesOf, demandOf, faultsOf, type Fleet } from './fleet.ts'
 import { CALLS_PER_SECOND, Server } from './server.ts'
 
-/** `rollcall/testing` and `rollcall/fetch` of the code that plays. 0.10.0 has no `serveInMemory`. */
-export interface Code extends Pick<typeof present, 'cluster' | 'simulate'> {
-  readonly serveInMemory?: typeof present.serveInMemory | undefined
+/** `rollcall/testing` and `rollcall/fetch` of the code that plays. */
+export interface Code extends Pick<typeof present, 'cluster' | 'simulate' | 'serveInMemory'> {
   readonly createFetch: typeof createFetch
 }
 
@@ -64,15 +63,14 @@ export async function play(
           const { ms, status } = reach(server, url.slice(url.lastIndexOf('/')))
           if (ms < Infinity) clock.setTimer(() => resolve(new Response(null, { status })), ms)
         })
-      if (code.serveInMemory === undefined) registries[0]!.register(service)
-      else code.serveInMemory(registries[0]!, service, handler)
+      code.serveInMemory(registries[0]!, service, handler)
     }
     await net.until('all callers know the servers', 30_000, () =>
       registries.every((registry) => registry.services().length === servers.length),
     )
     const clients = registries.map((registry) => {
       const setup = { registry, clock, balance, habits, reach }
-      const picks = code.serveInMemory === undefined || habits.includes('reports only errors')
+      const picks = habits.includes('reports only errors')
       return picks ? pickingClient(setup) : realClient(code.createFetch, setup)
     })
     const faultsAt = clock.now() + WARM_UP_MS

@@ -1,7 +1,7 @@
 // The process that a story stops. It reads commands from standard input, and prints one line for each thing that happens.
 // It is written as the manual says, and leaves out the names that the release under test does not have.
 import { once } from 'node:events'
-import { readFileSync, writeSync } from 'node:fs'
+import { writeSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { createServer as createHttp2Server } from 'node:http2'
 import { createInterface } from 'node:readline'
@@ -15,7 +15,6 @@ const { createClient, serve, startRegistry } = await import(`${folder}/dist/serv
 const { guardSocket } = await import(`${folder}/dist/presence/index.js`)
 
 const say = (line) => writeSync(1, `${line}\n`)
-const takesGrpc = JSON.parse(readFileSync(new URL(`${folder}/package.json`), 'utf8')).version !== '0.10.0'
 const has = (work) => story.work.includes(work)
 const uses = (way) => story.stops.some((stop) => stop.way === way)
 const { settleMs, graceMs } = story
@@ -28,16 +27,10 @@ let client
 let job
 let ownServer
 let ownServerClosed
-let grpcServer
 const closeOwnServer = () =>
   (ownServerClosed ??= ownServer && new Promise((resolve) => ownServer.close(resolve)))
 const isHandlerOnly = story.stops.every(({ way }) => way === 'handler')
-const ownWork = () =>
-  Promise.all([
-    job,
-    isHandlerOnly || closeOwnServer(),
-    grpcServer && new Promise((resolve) => grpcServer.tryShutdown(resolve)),
-  ])
+const ownWork = () => Promise.all([job, isHandlerOnly || closeOwnServer()])
 
 const call = () =>
   client('/', { method: 'POST' }).then(
@@ -172,10 +165,7 @@ async function offerGrpc() {
     '127.0.0.1:0',
     ServerCredentials.createInsecure(),
   )
-  // The release does not take this server. So the program stops it, and registers no service that would take all of `graceMs`.
-  if (takesGrpc)
-    registry.register({ name: 'Grpc', version: '1.0.0', address: `127.0.0.1:${port}` }, { server })
-  else grpcServer = server
+  registry.register({ name: 'Grpc', version: '1.0.0', address: `127.0.0.1:${port}` }, { server })
   return port
 }
 
