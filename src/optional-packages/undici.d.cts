@@ -1,3 +1,3 @@
-import type * as Undici from 'undici'
+import type { Attempt } from './load-package.ts' with { 'resolution-mode': 'import' }
 
-export function load(): typeof Undici
+export function attempt(): Attempt

@@ -53,7 +53,9 @@ export class Member {
 
   /** The other nodes that are up, and receive. */
   get others(): NodeId[] {
-    const ends = this.#board.listed(this.#name).filter(({ role, isUp }) => role === 'receiver' && isUp)
+    const ends = this.#board
+      .listed(this.#name)
+      .filter(({ role, status }) => role === 'receiver' && status === 'up')
     return [...new Set(ends.map(({ node }) => node))]
   }
 

@@ -63,6 +63,10 @@ export class Outbox {
     return this.isWanted && this.#writer?.isOpen !== true
   }
 
+  get unconfirmed(): number {
+    return this.#queue.end - this.#queue.first
+  }
+
   push(batch: Batch, maxBytes: number): void {
     if (this.#state === 'up') this.#local.pubsub.counts.dropped += this.#queue.push(batch, maxBytes)
     else this.#queue.skip(batch.count)
@@ -75,7 +79,7 @@ export class Outbox {
   /** Asks for a receipt, which frees the queue. Replaces a stream that answers nothing, although its connection stays. */
   tick(): void {
     const { broadcastPeriodMs, downPeriodMs } = this.#local.options
-    const isOwed = this.isMissing || this.#queue.first < this.#queue.end
+    const isOwed = this.isMissing || this.unconfirmed > 0
     if (isOwed) this.#writer?.write(true)
     this.#silentMs = isOwed && this.#opening !== undefined ? this.#silentMs + broadcastPeriodMs : 0
     if (this.#silentMs > Math.max(downPeriodMs, 2 * PATIENCE_MS)) this.#reopen()
@@ -110,7 +114,7 @@ export class Outbox {
   /** Drops all messages. Those for a receiver that has closed do not count as dropped. */
   giveUp(state: 'down' | 'closed', isLoss: boolean): void {
     if (this.#state === 'closed') return
-    if (isLoss) this.#local.pubsub.counts.dropped += this.#queue.end - this.#queue.first
+    if (isLoss) this.#local.pubsub.counts.dropped += this.unconfirmed
     this.#state = state
     this.#queue.confirm(this.#queue.end)
     this.#hangUp()

@@ -45,6 +45,13 @@ export class Receiver implements InboxOwner {
     if (!this.#isStopped) this.#parts.gap(node)
   }
 
+  /** After a pause of this node, a sender is noted at once, because the news of its end may follow in the same turn. */
+  expect(end: ListedEnd): void {
+    const wasPaused = this.readyAt !== undefined && this.local.thaw.isBehind
+    if (wasPaused && end.role === 'sender' && end.status !== 'down')
+      this.links.getOrInsertComputed(keyOf(end), () => new Inbox(this, end.node))
+  }
+
   /** Follows the senders that other nodes list. */
   update(): void {
     if (this.#isStopped) return
@@ -54,11 +61,12 @@ export class Receiver implements InboxOwner {
         .filter(({ role }) => role === 'sender')
         .map((end) => [keyOf(end), end]),
     )
-    for (const [key, { node, isUp }] of senders)
-      if (isUp) this.links.getOrInsertComputed(key, () => new Inbox(this, node)).isThere()
+    for (const [key, { node, status }] of senders)
+      if (status === 'up') this.links.getOrInsertComputed(key, () => new Inbox(this, node)).isThere()
     for (const [key, inbox] of this.links) {
       const sender = senders.get(key)
-      if (sender?.isUp !== true && inbox.wentAway() && sender === undefined) this.links.delete(key)
+      if ((sender?.status ?? 'down') === 'down' && inbox.wentAway() && sender === undefined)
+        this.links.delete(key)
     }
     if (!this.#knowsMembers || this.links.values().some(({ isAwaited }) => isAwaited)) return
     this.readyAt ??= this.local.clock.now()

@@ -125,7 +125,14 @@ export class Sender {
     this.#isStopped = true
     this.#turn?.cancel()
     this.#turn = undefined
-    for (const outbox of this.links.values()) outbox.giveUp('closed', true)
+    for (const outbox of this.links.values()) {
+      // A member that has been cut off for the whole life of this sender cannot know of the loss.
+      if (outbox.unconfirmed > 0)
+        this.#local.warn(
+          `the pubsub ${JSON.stringify(this.end.name)} has closed, and the node ${outbox.node} has not confirmed its last ${outbox.unconfirmed} messages`,
+        )
+      outbox.giveUp('closed', true)
+    }
     this.links.clear()
     this.#early = undefined
   }
@@ -140,7 +147,7 @@ export class Sender {
       this.links.delete(key)
     }
     for (const [key, end] of receivers) {
-      if (end.isUp) this.links.getOrInsertComputed(key, () => this.#newOutbox(end)).connect()
+      if (end.status === 'up') this.links.getOrInsertComputed(key, () => this.#newOutbox(end)).connect()
       else this.links.get(key)?.giveUp('down', true)
     }
   }

@@ -86,6 +86,11 @@ export class Switchboard implements PubSubDriver, Board {
     this.#turn ??= outsideRequests(() => this.local.clock.setTimer(() => this.#update(), 0))
   }
 
+  described(ends: readonly ListedEnd[]): void {
+    for (const end of ends) this.members.get(end.name)?.receiver?.expect(end)
+    this.changed()
+  }
+
   accept(peer: NodeId, channel: Channel): void {
     this.#serve(peer, channel).then(
       () => channel.abort(REFUSED),

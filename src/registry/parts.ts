@@ -111,6 +111,7 @@ export class RegistryParts {
       registrations,
       dependents: this.dependents,
       leave: (reason) => this.#leave(reason),
+      pubsubs: () => this.local.pubsub.driver,
       forget: () => this.#forget(),
       beforeEnd: () => this.stopRequests.dropIdleListeners(),
     })

@@ -118,7 +118,7 @@ export class Engine {
     }
     const heard = (peer: NodeId): void => this.#detector.prober.heard(peer)
     this.pubsub = new PubSubPort(known, { transport, load, report, heard, announce })
-    const described = (): void => this.pubsub.driver?.changed()
+    const described = (owner: NodeId): void => this.pubsub.driver?.described(this.pubsub.endsOf(owner))
     this.#broadcaster = new Broadcaster(options, {
       writer: this.#self.writer,
       ownHead,

@@ -1,5 +1,6 @@
 import type { Load } from '../base/time/load.ts'
 import type { NodeId } from '../core/frame.ts'
+import type { Member } from '../core/life/member.ts'
 import type { KnownNodes } from './membership/known-nodes.ts'
 import type { PubSubEnd } from './membership/node-entry.ts'
 import type { Channel, Transport } from './ports.ts'
@@ -8,7 +9,7 @@ import type { Report } from './types.ts'
 /** An end that another node lists in its `$node` entry. */
 export interface ListedEnd extends PubSubEnd {
   readonly node: NodeId
-  readonly isUp: boolean
+  readonly status: Member['status']
 }
 
 /** The code of `rollcall/pubsub` that runs on a node. None of its methods throws. */
@@ -16,6 +17,8 @@ export interface PubSubDriver {
   accept(peer: NodeId, channel: Channel): void
   /** The ends of other nodes or the neighbours may have changed. Unlike events, it goes on while the node closes. */
   changed(): void
+  /** Like `changed`, for the ends that one node has just listed. */
+  described(ends: readonly ListedEnd[]): void
   /** Called in each broadcast period. */
   tick(): void
   stop(): void
@@ -51,9 +54,12 @@ export class PubSubPort {
 
   /** The ends of all other nodes that are not purged. Cost: proportional to the number of known nodes. */
   ends(): ListedEnd[] {
+    return [...this.#known.membership.all()].flatMap(({ node }) => this.endsOf(node))
+  }
+
+  endsOf(node: NodeId): ListedEnd[] {
     const { membership, directory } = this.#known
-    return [...membership.all()].flatMap(({ node, status }) =>
-      directory.factsOf(node).pubsubs.map((end) => ({ ...end, node, isUp: status === 'up' })),
-    )
+    const status = membership.get(node)?.status ?? 'down'
+    return directory.factsOf(node).pubsubs.map((end) => ({ ...end, node, status }))
   }
 }

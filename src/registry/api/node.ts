@@ -15,6 +15,7 @@ export type RegistryNode = Pick<
   | 'stalled'
   | 'nodeInfo'
   | 'afterEvents'
+  | 'pubsub'
 >
 
 /** @internal What a registry tells the layers above it, such as calls and `serve`, about its node. */

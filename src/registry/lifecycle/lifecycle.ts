@@ -3,6 +3,7 @@ import { RollcallError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
 import { inBackground } from '../../base/time/system.ts'
+import { sleep } from '../../base/time/waits.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { RegistryLog } from '../observers/registry-log.ts'
 import { DRAIN_DEFAULTS } from '../registration/drain-options.ts'
@@ -25,6 +26,9 @@ import { RunningHandlers } from './running-handlers.ts'
  */
 export type LifecycleState = 'open' | 'draining' | 'closing' | 'cleaning' | 'ended'
 
+/** The last messages of a pubsub get the rest of `graceMs`, and at least this time. */
+const LAST_MESSAGES_MS = 1_000
+
 export interface LifecycleParts {
   readonly tracker: Tracker
   readonly clock: Clock
@@ -34,6 +38,8 @@ export interface LifecycleParts {
   readonly dependents: Dependents
   /** Leaves the cluster. Those who still wait for an instance get `reason`. */
   readonly leave: (reason: RollcallError) => Promise<void>
+  /** Returns the pubsubs of the node, if it has had any. `stop` gives up their messages. */
+  readonly pubsubs: () => { stop(): void } | undefined
   /** Drops the instances that the node last knew. */
   readonly forget: () => void
   /** Awaited when nothing is left that a further request to stop could join. */
@@ -161,7 +167,16 @@ export class Lifecycle {
     this.#state = 'draining'
     this.#isShutDown = true
     this.#callHolds.add(SHUTDOWN)
-    await this.#parts.registrations.drainAll()
+    const { clock, registrations, pubsubs } = this.#parts
+    const endAt = clock.now() + this.drain.shortest('graceMs')
+    await registrations.drainAll()
+    if (pubsubs() !== undefined) {
+      // A socket emits `close` up to two turns after its server. Its listeners may still publish.
+      await sleep(clock, 0)
+      await sleep(clock, 0)
+      const cut = setDeadline(clock, () => pubsubs()?.stop(), Math.max(LAST_MESSAGES_MS, endAt - clock.now()))
+      void this.#left.promise.then(() => cut.cancel())
+    }
     this.#leave(new RollcallError('ROLLCALL_CLOSED'))
   }
 

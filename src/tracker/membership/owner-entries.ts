@@ -28,7 +28,7 @@ export interface OwnerEntriesPorts {
   /** Writes of `owner` are missing here, and `via` has them. */
   readonly behind: (owner: NodeId, via: NodeId) => void
   /** The `$node` entry of another node has arrived or changed. */
-  readonly described: () => void
+  readonly described: (owner: NodeId) => void
 }
 
 /**
@@ -234,7 +234,7 @@ export class OwnerEntries {
   #readNodeEntry(owner: NodeId, via: NodeId, entry: Entry<Json>): void {
     const facts = this.#known.directory.readEntry(entry)
     if (facts === undefined || owner === this.#selfId) return
-    this.#ports.described()
+    this.#ports.described(owner)
     if (facts.revision < REVISION) this.#reportRevision(owner, facts)
     const syncMs = Math.min(MAX_SYNC_WAIT_MS, this.#known.budget.used / SYNC_BYTES_PER_MS)
     this.#options.transport.learn(owner, facts.addresses, via, syncMs)

@@ -1,5 +1,10 @@
+import { once } from 'node:events'
+import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
+import { WebSocket, WebSocketServer } from 'ws'
 import { createRegistry } from '../../../src/index.ts'
+import { guardSocket } from '../../../src/presence/index.ts'
+import { serve } from '../../../src/service/index.ts'
 import { createPubSub } from '../../../src/pubsub/index.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { waitFor } from '../../support/wait-for.ts'
@@ -40,4 +45,20 @@ test('endless publishing leaves the event loop its turns', async () => {
     unheard.publish(TOPIC, 0)
     await unheard.flush()
   }
+})
+
+test('in a shutdown, the listener of a closing WebSocket can still publish', async () => {
+  const a = await start()
+  const b = await start(a.registry.addresses)
+  await Promise.all([a.pubsub.whenReady(), b.pubsub.whenReady()])
+  const { server } = await serve(b.registry, { name: 'Chat', version: '1.0.0' }, (_, response) =>
+    response.end(),
+  )
+  new WebSocketServer({ server }).on('connection', (socket) => {
+    guardSocket(socket, { until: b.registry.stopping })
+    socket.on('close', () => b.pubsub.publish(TOPIC, 'left'))
+  })
+  await once(new WebSocket(`ws://127.0.0.1:${(server.address() as AddressInfo).port}`), 'open')
+  await b.registry.shutdown({ settleMs: 0 })
+  expect(a.seen).toEqual(['left'])
 })
