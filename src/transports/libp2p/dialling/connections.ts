@@ -104,7 +104,7 @@ export class Connections {
       this.#load().observe(handshakeMs / HANDSHAKE_ROUND_TRIPS, peer)
       return { ok: true, peer }
     } catch (error) {
-      const other = this.#meetOthers(addresses, (error as AggregateError).errors, timeoutMs)
+      const other = await this.#meetOther(addresses, (error as AggregateError).errors, timeoutMs)
       if (other !== undefined) {
         const failure = other === this.#self ? 'self' : 'other-identity'
         return { ok: false, failure, message: `node ${other} answered` }
@@ -124,22 +124,23 @@ export class Connections {
 
   /**
    * libp2p hangs up when another node answers than the dialled one. Often that is the same service after a restart, which may know
-   * no other node. So it is dialled by its own id. Returns the first such node.
+   * no other node. So it is dialled by its own id. Returns that id.
    *
    * @param errors - one for each address
    */
-  #meetOthers(
+  async #meetOther(
     addresses: readonly string[],
     errors: readonly unknown[],
     timeoutMs: number,
-  ): NodeId | undefined {
-    const others = addresses.map((address, index) => {
+  ): Promise<NodeId | undefined> {
+    for (const [index, address] of addresses.entries()) {
       const [other, place] = [otherNodeIn(errors[index], peerIdOf(address)), withoutPeerId(address)]
-      if (other !== undefined && other !== this.#self && this.#admitsStranger(place))
-        this.#dialEach([`${place}/p2p/${other}`], timeoutMs, {}).catch(() => undefined)
+      if (other === undefined) continue
+      if (other !== this.#self && this.#admitsStranger(place))
+        await this.#dialEach([`${place}/p2p/${other}`], timeoutMs, {}).catch(() => undefined)
       return other
-    })
-    return others.find((other) => other !== undefined)
+    }
+    return undefined
   }
 
   /** Opens a further connection to a neighbour, and closes it again. Resolves with true if the neighbour answered. */
