@@ -25,7 +25,7 @@ export interface ServiceRequestInit<Service = string>
   extends Omit<RequestInit, 'dispatcher'>, RequestOptions<Service> {}
 
 /** A `fetch` that also calls services. Like `fetch`, it resolves with a response of any status. */
-export interface ServiceFetch extends AsyncDisposable {
+export interface ServiceFetch {
   /** `service://Billing/invoices/7` calls the service `Billing`. So does a URL from its response. Other URLs are fetched as usual. */
   (input: string | URL | Request, init?: ServiceRequestInit): Promise<Response>
   /** Calls a service by its definition. Its types and its schema apply, as in a lookup. */
@@ -156,8 +156,7 @@ export function createServiceFetch(
     }
   }
 
-  const close = (): Promise<void> => caller.close()
-  return Object.assign(serviceFetch, { close, [Symbol.asyncDispose]: close })
+  return Object.assign(serviceFetch, { close: () => caller.close() })
 }
 
 /** `fetch` ignores unknown options. With this one, the call would reach another version in silence. */

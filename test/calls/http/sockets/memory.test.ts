@@ -193,11 +193,3 @@ test('a signal still aborts a call after another call with it has ended', async 
   await expect(closed).rejects.toBe('enough')
   expect(getEventListeners(controller.signal, 'abort')).toEqual([])
 })
-
-test('await using closes a fetch', async () => {
-  const client = createFetch(await localRegistry())
-  {
-    await using _ = client
-  }
-  await expect(client('service://Web')).rejects.toMatchObject({ code: 'ROLLCALL_CLOSED' })
-})
