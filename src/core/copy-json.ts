@@ -142,6 +142,7 @@ function copyArray(walk: Walk, array: readonly unknown[]): Json {
 
 function copyObject(walk: Walk, object: object): Json {
   if (!isPlain(object)) throw notJson(walk, `an instance of ${className(object)}`)
+  if (JSON.isRawJSON(object)) throw notJson(walk, 'a result of JSON.rawJSON')
   if (Object.getOwnPropertySymbols(object).length > 0) throw notJson(walk, 'an object with a symbol as a key')
   const copy: Record<string, Json> = {}
   for (const key of Object.keys(object)) {

@@ -72,7 +72,7 @@ export class Member {
     sender.maxQueueBytes = Math.max(sender.maxQueueBytes, maxQueueBytes)
     if (isNews) board.announce()
     // Of two nodes that announce themselves and then exchange their entries, at least one learns of the other.
-    if (!(await board.local.readiness.wait())) return false
+    if (!(await board.local.readiness.wait(true))) return false
     await board.local.catchingUp.exchanged()
     sender.knowsMembers()
     await receiver?.knowsMembers()

@@ -82,7 +82,7 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
    * Resolves with true when the node is ready, and the other members send to it. From then on, a subscription gets all that they
    * publish. It waits at most 5 s for a member that cannot connect. Resolves with false if the pubsub closes first. Never rejects.
    *
-   * `publish` and `subscribe` need not wait for it.
+   * A seed that finds no other node for 10 s counts as ready, as in `serve`. `publish` and `subscribe` need not wait for it.
    */
   async whenReady(): Promise<boolean> {
     return (await this.#ready.promise) && !this.closed
@@ -150,8 +150,9 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
   }
 
   /**
-   * Gives the subscribers the last messages of this node, and ends the subscriptions. Resolves when the other members have these
-   * messages too, with the limit of `flush`. The node stays open. A pubsub also closes with its node. Idempotent. Never rejects.
+   * Gives the subscribers the last messages of this node, unless one of them makes this call, and ends the subscriptions. Resolves
+   * when the other members have these messages too, with the limit of `flush`. The node stays open. A pubsub also closes with its
+   * node. Idempotent. Never rejects.
    */
   close(): Promise<void> {
     const { sender, receiver } = this.#member

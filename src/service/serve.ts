@@ -10,7 +10,6 @@ import { hostsIn } from '../registry/definition/local-addresses.ts'
 import { isGrpcServer, type GrpcServer } from '../registry/registration/grpc-server.ts'
 import type { RegistrationHandle } from '../registry/registration/handle.ts'
 import type { Registry } from '../registry/registry.ts'
-import { ALONE_MS } from '../tracker/log/join-progress.ts'
 import { warn } from '../tracker/log/logger.ts'
 import { isServer } from '../tracker/monitors/follow.ts'
 import { guardedHandler } from './guarded-handler.ts'
@@ -124,17 +123,9 @@ function loopbackOf({ tracker, local }: Registry): string | undefined {
   return hosts.find((host) => isIP(host) !== 0) ?? '127.0.0.1'
 }
 
-/**
- * Returns a test whether this node is the first of its cluster. That is a guess, because a firewall also keeps all seeds
- * silent. So by default it is made only for a seed, which must be able to start first, and under systemd, which has stopped
- * the old process already, so that waiting would protect nothing.
- */
-function firstNodeRule({ clock, local }: Registry, aloneMs: number | undefined): () => boolean {
-  const { catchingUp } = local
-  return () =>
-    clock.now() - catchingUp.startedAt >= (aloneMs ?? ALONE_MS) &&
-    (aloneMs !== undefined || catchingUp.isSeed || isAwaitedBySystemd()) &&
-    catchingUp.hasFoundNobody
+/** Under systemd, a node that is no seed may be the first too. The old process has stopped already, so waiting would protect nothing. */
+function firstNodeRule({ local }: Registry, aloneMs: number | undefined): () => boolean {
+  return () => local.catchingUp.seemsFirst(aloneMs, aloneMs !== undefined || isAwaitedBySystemd())
 }
 
 function endedEarly(registry: Registry, name: string): RollcallError {

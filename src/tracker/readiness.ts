@@ -44,6 +44,8 @@ export class Readiness {
   #vote: 'due' | 'running' | 'over'
   #isClosed = false
   readonly #waiters: ((isReady: boolean) => void)[] = []
+  /** These also go on if the node seems to be the first of its cluster. */
+  readonly #lenientWaiters: ((isReady: boolean) => void)[] = []
   #timer: Timer | undefined
 
   constructor({ clock, transport }: ResolvedTrackerOptions, parts: ReadinessParts) {
@@ -107,10 +109,15 @@ export class Readiness {
     return this.#clock.now() - startedAt >= (isUnderWay ? MAX_SYNC_WAIT_MS : ALONE_MS)
   }
 
-  /** Resolves with true when the node is ready, or with false when it closes before. */
-  wait(): Promise<boolean> {
+  /**
+   * Resolves with true when the node is ready, or with false when it closes before.
+   *
+   * @param orFirst - it also resolves with true when the node seems to be the first of its cluster
+   */
+  wait(orFirst = false): Promise<boolean> {
     return new Promise((resolve) => {
-      this.#waiters.push(resolve)
+      const waiters = orFirst ? this.#lenientWaiters : this.#waiters
+      waiters.push(resolve)
       this.#check()
     })
   }
@@ -150,8 +157,10 @@ export class Readiness {
   #check(): void {
     this.#timer?.cancel()
     const why = this.unreadyReason
-    if (why === 'joining' || why === 'isolated')
-      this.#timer = this.#clock.setTimer(() => this.#check(), POLL_MS)
-    else for (const resolve of this.#waiters.splice(0)) resolve(why === undefined)
+    const isOver = why === undefined || why === 'closed'
+    if (isOver || this.#parts.catchingUp.seemsFirst())
+      for (const resolve of this.#lenientWaiters.splice(0)) resolve(why !== 'closed')
+    if (isOver) for (const resolve of this.#waiters.splice(0)) resolve(why === undefined)
+    else this.#timer = this.#clock.setTimer(() => this.#check(), POLL_MS)
   }
 }

@@ -91,6 +91,7 @@ describe('a message', () => {
         1n,
         NaN,
         new Map(),
+        JSON.rawJSON('1'),
         cycle,
         new ArrayBuffer(1),
         new Uint16Array(1),

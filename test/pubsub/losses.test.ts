@@ -264,6 +264,26 @@ describe('M4: a slow member delays nobody else', () => {
       expect(await timeOf(net, alone.node.close())).toBeLessThan(5_100)
       expect(await ready).toBe(false)
     }))
+
+  it('the first seed of a cluster is ready after 10 s, and keeps nothing for a later one', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const join = [simAddress('a'), simAddress('b')]
+      const first = listen(await SimNode.start({ net, name: 'a', join, options: {} }))
+      const other = listen(await SimNode.start({ net, name: 'c', join: join.slice(1), options: {} }))
+      const isOtherReady = vi.fn()
+      void other.pubsub.whenReady().then(isOtherReady)
+      publishAll(first, [1])
+      const ready = first.pubsub.whenReady()
+      expect(await timeOf(net, ready)).toBeCloseTo(10_000, -3)
+      expect(await ready).toBe(true)
+      await net.run(30_000)
+      expect(isOtherReady).not.toHaveBeenCalled()
+      const second = listen(await SimNode.start({ net, name: 'b', join, options: {} }))
+      await net.settle(second.pubsub.whenReady())
+      publishAll(first, [2])
+      await net.run(1_000)
+      expect(second.seen).toEqual([2])
+    }))
 })
 
 describe('M5: messages do not hold up probes and beats', () => {

@@ -23,7 +23,7 @@ export interface NodeState {
   /** Whether the node is behind after a pause of its process. */
   readonly thaw: Pick<LocalNode['thaw'], 'isBehind' | 'pauses' | 'whenOver'>
   /** How far the node has come in joining its cluster. */
-  readonly catchingUp: Pick<LocalNode['catchingUp'], 'seedSearch' | 'startedAt' | 'isSeed' | 'hasFoundNobody'>
+  readonly catchingUp: Pick<LocalNode['catchingUp'], 'seedSearch' | 'seemsFirst'>
   readonly options: Pick<LocalNode['options'], 'maxMetaBytes'>
   readonly transport: Pick<LocalNode['transport'], 'isOnAllInterfaces' | 'simulatedServer'>
 }

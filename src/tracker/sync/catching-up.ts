@@ -1,5 +1,6 @@
 import { compareHeads, type Head, type NodeId } from '../../core/frame.ts'
 import { NO_HEAD } from '../../core/owner-state.ts'
+import { ALONE_MS } from '../log/join-progress.ts'
 import type { KnownNodes } from '../membership/known-nodes.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
@@ -64,16 +65,20 @@ export class CatchingUp {
     return (transport.dials?.() ?? []).some(({ where }) => transport.isSavedPeerGone?.(where) !== true)
   }
 
-  /** Whether an entry of `join` leads only to this node. */
-  get isSeed(): boolean {
-    return (this.#options.transport.seeds?.() ?? []).some(({ isOwn, found }) => isOwn || found === 'self')
-  }
-
-  /** Whether this node knows no other one, and nothing answers at its seeds. A node that refuses it has answered. */
-  get hasFoundNobody(): boolean {
-    const { transport } = this.#options
+  /**
+   * Whether this node is the first of its cluster: it knows no other one, and nothing has answered at its seeds for so long. A node
+   * that refuses it has answered. This is a guess, because a firewall also keeps all seeds silent. So by default it is made only if
+   * an entry of `join` leads only to this node, since a seed must be able to start first.
+   */
+  seemsFirst(aloneMs = ALONE_MS, needsNoSeed = false): boolean {
+    const { clock, transport } = this.#options
     if (this.#parts.known.membership.size > 0 || transport.neighbours().length > 0) return false
-    return (transport.seeds?.() ?? []).every(({ isOwn, found }) => isOwn || found !== undefined)
+    const seeds = transport.seeds?.() ?? []
+    return (
+      clock.now() - this.startedAt >= aloneMs &&
+      (needsNoSeed || seeds.some(({ isOwn, found }) => isOwn || found === 'self')) &&
+      seeds.every(({ isOwn, found }) => isOwn || found !== undefined)
+    )
   }
 
   /** Whether readers see all entries that the first syncs have told of. Later newcomers do not prolong the wait. */
