@@ -27,7 +27,9 @@ const commands = {
     const options = resolveNodeOptions({})
     const settings = await defaultNodeSettings(options, mesh, ownParts(options))
     node = await createLibp2p(settings)
-    await node.handle(PROBE_PROTOCOL, ({ stream }) => void stream.sink(stream.source).catch(() => undefined))
+    await node.handle(PROBE_PROTOCOL, (stream) =>
+      stream.addEventListener('message', ({ data }) => stream.send(data)),
+    )
     await node.start()
     pubsubOf(node).subscribe(topic)
     return { address: String(node.getMultiaddrs()[0]) }
@@ -41,11 +43,12 @@ const commands = {
   async probe(address: string, isWatched: boolean): Promise<void> {
     const stream = await node?.dialProtocol(multiaddr(address), PROBE_PROTOCOL)
     if (stream === undefined) throw new Error('the node is not open')
-    async function* probes(answers: AsyncIterator<unknown>) {
-      do yield await setTimeout(isWatched ? PROBE.watchedMs : PROBE.othersMs, new Uint8Array(PROBE.bytes))
-      while ((await answers.next()).done !== true)
-    }
-    stream.sink(probes(stream.source)).catch(() => undefined)
+    const sendLater = (): void =>
+      void setTimeout(isWatched ? PROBE.watchedMs : PROBE.othersMs).then(
+        () => stream.writeStatus === 'writable' && stream.send(new Uint8Array(PROBE.bytes)),
+      )
+    stream.addEventListener('message', sendLater)
+    sendLater()
   },
 
   /** Sends as much gossip as an idle rollcall node. */

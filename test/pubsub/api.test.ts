@@ -53,7 +53,7 @@ describe('a message', () => {
         ...[1_000, 1_030, 11_000, 33_000].map((length) => '€'.repeat(length)),
         'x'.repeat(MAX_PAYLOAD_BYTES - 2),
       ]
-      for (const payload of payloads) a.pubsub.publish(TOPIC, payload as never)
+      for (const payload of payloads) a.pubsub.publish(TOPIC, payload)
       a.pubsub.subscribe('€'.repeat(85), ({ payload }) => a.seen.push((payload as Uint8Array).length))
       b.pubsub.publish('€'.repeat(85), new Uint8Array(MAX_PAYLOAD_BYTES), { event: '€'.repeat(85) })
       await net.settle(Promise.all([a.pubsub.flush(), b.pubsub.flush()]))

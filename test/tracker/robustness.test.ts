@@ -151,7 +151,7 @@ describe('transfers', () => {
   test('a large frame is split into messages, and its entries appear together', () =>
     simulate({ seed: 12 }, async (net) => {
       const [primary, node1] = await startNodes(net, 2)
-      const largest = { gossip: 0, sync: 0, probe: 0, view: 0, control: 0 }
+      const largest = { gossip: 0, sync: 0, probe: 0, view: 0, control: 0, pubsub: 0 }
       net.tap(({ kind, payload }) => (largest[kind] = Math.max(largest[kind], payload?.length ?? 0)))
       many(primary, 200, 'x'.repeat(WIRE_LIMITS.maxMetaBytes - 2))
       const sizes = new Set<number>()

@@ -5,7 +5,7 @@ import { EXIT } from '../../../src/cli/exit.ts'
 import { endpoints } from '../../../src/console/endpoints.ts'
 import { openConsole } from '../../../src/console/index.ts'
 import { writeName } from '../../../src/console/name-file.ts'
-import { createRegistry } from '../../../src/index.ts'
+import { createRegistry, type Registry } from '../../../src/index.ts'
 import { makeFolder, startRegistry } from '../../console/fixtures.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { runCommand } from '../run-command.ts'
@@ -19,7 +19,7 @@ async function openAll(...processes: [pid: number | string, name: string, ...ser
   // It creates the folder.
   await (await openConsole(await startRegistry({ name: 'first' }))).close()
   const pathOf = (pid: number | string) => join(folder, 'rollcall', `${pid}.sock`)
-  const registries = []
+  const registries: Registry[] = []
   for (const [pid, name, ...services] of processes) {
     const registry = await createRegistry({ name, cluster: CLUSTER, join: registries[0]?.addresses ?? [] })
     onTestFinished(() => registry.close())

@@ -102,12 +102,8 @@ test('events yields all new events, and removes its listeners at the end', async
 
 /** Counts all listeners of the registry and its tracker. */
 const countListeners = (registry: Registry): number =>
-  [registry, registry.tracker].reduce(
-    (sum, emitter) =>
-      sum +
-      emitter.eventNames().reduce<number>((all, event) => all + emitter.listenerCount(event as never), 0),
-    0,
-  )
+  registry.eventNames().reduce((sum, event) => sum + registry.listenerCount(event), 0) +
+  registry.tracker.eventNames().reduce((sum, event) => sum + registry.tracker.listenerCount(event), 0)
 
 test('events of the tracker have named fields, and errors are plain data', async () => {
   const registry = await startRegistry()
