@@ -32,7 +32,7 @@ if (!existsSync(STRYKER)) {
 
 // Only simulated tests: the others are too slow to run for each mutant. A slow simulated one, or one on sockets, runs only
 // if it is named.
-const hasSockets = tests.some((path) => path.includes('/sockets'))
+const hasSockets = tests.some((path) => /\/sockets|transports\/libp2p/.test(path))
 const test = {
   include: globs(tests, '!(*.heap|*.extra).test.ts'),
   exclude: [`**/{node_modules,browser${hasSockets ? '' : ',sockets'}}/**`],
