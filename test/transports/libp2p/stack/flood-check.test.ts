@@ -44,6 +44,15 @@ test.each([
   expect(isOpen).toBe(false)
 })
 
+test('a flood is noticed after data that spans pieces, and after a window update', async () => {
+  const update = frame(1, 0, 1)
+  update.writeUInt32BE(1_000_000, 8)
+  const before = [frame(0, 1, 1, Buffer.of(1)), frame(0, 0, 1, Buffer.alloc(10_001, 255)), update]
+  const pings = (count: number) => Array.from({ length: count }, ping)
+  expect(await receive(cut([...before, ...pings(400)]))).toMatchObject({ isOpen: true })
+  expect(await receive(cut([...before, ...pings(5_000)]))).toMatchObject({ isOpen: false })
+})
+
 test('data that looks like pings does not count', async () => {
   const pings = Buffer.concat(Array.from({ length: 500 }, ping))
   const data = Array.from({ length: 20 }, () => frame(0, 0, 1, pings))
@@ -61,6 +70,8 @@ test('small messages are not answered one by one, but a peer may send more once 
     frame(1, 1, 1),
     ...Array.from({ length: count }, () => frame(0, 0, 1, Buffer.alloc(bytes))),
   ]
-  expect((await receive(messages(2_000, 10))).answers).toBeLessThan(3)
+  const small = await receive(messages(2_000, 10))
+  expect(small.answers).toBeLessThan(3)
+  expect(small.isOpen).toBe(true)
   expect(await receive(messages(20, 60_000))).toMatchObject({ isOpen: true })
 })

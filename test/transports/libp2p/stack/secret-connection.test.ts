@@ -95,3 +95,33 @@ test.each([
   outbound.addEventListener('remoteCloseWrite', () => void outbound.close())
   await expect(reading).rejects.toThrow(message)
 })
+
+test('one process can use far more ciphers than fit into their shared memory, one after the other', () => {
+  const nonce = randomBytes(24)
+  const results = new Set<string>()
+  for (let count = 0; count < 30_000; count++) {
+    using cipher = new Cipher(nonce, first)
+    results.add(cipher.apply(HELLO).toHex())
+  }
+  expect(results.size).toBe(1)
+})
+
+test('a pause, a full buffer and its end pass between the encrypted connection and the one below', async () => {
+  const { outbound, dialled, accepted } = connect(protectorWith(first), protectorWith(first))
+  const [near] = await Promise.all([dialled, accepted])
+  near.pause()
+  expect(outbound.readStatus).toBe('paused')
+  near.resume()
+  expect(outbound.readStatus).toBe('readable')
+  vi.spyOn(outbound, 'send').mockReturnValueOnce(false)
+  expect(near.send(HELLO)).toBe(false)
+  outbound.dispatchEvent(new Event('drain'))
+  expect(near.writableNeedsDrain).toBe(false)
+})
+
+test.each(['close', 'abort'] as const)('%s ends the connection below too', async (method) => {
+  const { outbound, dialled, accepted } = connect(protectorWith(first), protectorWith(first))
+  const [near] = await Promise.all([dialled, accepted])
+  await (method === 'close' ? near.close() : Promise.try(() => near.abort(new Error('enough'))))
+  expect(outbound.writeStatus).toBe('closed')
+})
