@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { lacksHistory, LAST_RELEASE } from '../../test/released/project.ts'
 import { buildEntry, startBuilt, startMoleculer } from './nodes.ts'
@@ -34,7 +34,7 @@ export const allSystems = (): System[] => [
   rollcallAt(buildRelease()),
 ]
 
-/** Builds the last release with its own script, and returns its main file. */
+/** Builds the last release with its own script and libraries, and returns its main file. */
 export function buildRelease(): string {
   if (lacksHistory(LAST_RELEASE))
     throw new Error(`this clone lacks the commit ${LAST_RELEASE}: run git fetch --unshallow`)
@@ -43,7 +43,7 @@ export function buildRelease(): string {
   const archive = join(folder, 'source.tar')
   execFileSync('git', ['archive', '--output', archive, LAST_RELEASE])
   execFileSync('tar', ['-xf', archive, '-C', folder])
-  symlinkSync(resolve('node_modules'), join(folder, 'node_modules'))
+  execFileSync('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: folder })
   return buildEntry(folder)
 }
 
