@@ -1,0 +1,99 @@
+import { expect, it, vi } from 'vitest'
+import { createPubSub } from '../../src/pubsub/index.ts'
+import { simulate } from '../../src/testing/index.ts'
+import { localNodeOf } from '../../src/tracker/local-node.ts'
+import { listen, members, numbers, publishAll, TOPIC, type Listening } from './members.ts'
+
+/** On the clock of the node, each message takes a listener longer than one turn may last. */
+function slowDown({ node, pubsub }: Listening): void {
+  const { clock } = localNodeOf(node.registry)
+  const now = clock.now.bind(clock)
+  let spentMs = 0
+  vi.spyOn(clock, 'now').mockImplementation(() => now() + spentMs)
+  pubsub.subscribe(TOPIC, () => (spentMs += 3))
+}
+
+it("slow listeners get all of their node's own messages, and timers run in between", () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a] = await members(1, { net })
+    slowDown(a)
+    publishAll(a, numbers(3))
+    localNodeOf(a.node.registry).clock.setTimer(() => a.seen.push('timer'), 0)
+    await net.run(100)
+    expect(a.seen).toEqual([0, 'timer', 1, 2])
+  }))
+
+it("close gives slow listeners the rest of their node's own messages", () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a] = await members(1, { net })
+    slowDown(a)
+    publishAll(a, numbers(3))
+    await net.settle(a.pubsub.close())
+    expect(a.seen).toEqual(numbers(3))
+  }))
+
+it('a listener that is added during a delivery begins with the next message', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b] = await members(2, { net })
+    const seen: unknown[] = []
+    const end = b.pubsub.subscribe(TOPIC, () => {
+      end()
+      b.pubsub.subscribe(TOPIC, ({ payload }) => seen.push(payload))
+    })
+    publishAll(a, [1, 2])
+    await net.run(100)
+    expect(seen).toEqual([2])
+  }))
+
+it('a listener is not called again while it runs, also if it closes another pubsub of its name', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b] = await members(2, { net })
+    const other = createPubSub(b.node.registry)
+    b.pubsub.subscribe('close', () => {
+      other.publish(TOPIC, 'last')
+      void other.close()
+      b.seen.push('returned')
+    })
+    a.pubsub.publish('close', 1)
+    await net.run(100)
+    expect(b.seen).toEqual(['returned', 'last'])
+  }))
+
+it('ending a subscription again does not end a later one to its topic', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a] = await members(1, { net })
+    const listener = vi.fn()
+    const end = a.pubsub.subscribe('other', () => undefined)
+    end()
+    a.pubsub.subscribe('other', listener)
+    end()
+    a.pubsub.publish('other', 1)
+    await net.run(100)
+    expect(listener).toHaveBeenCalledOnce()
+  }))
+
+it('a name sends and receives again after its last pubsub has closed', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b] = await members(2, { net })
+    await net.settle(a.pubsub.close())
+    const again = listen(a.node)
+    await net.settle(again.pubsub.whenReady())
+    publishAll(again, [1])
+    await net.run(100)
+    publishAll(b, [2])
+    await net.run(100)
+    expect([again.seen, b.seen]).toEqual([
+      [1, 2],
+      [1, 2],
+    ])
+  }))
+
+it('a subscriber gets messages on a node that has only published until then', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b] = await members(2, { net }, { publishOnly: true })
+    const late = listen(b.node)
+    await net.settle(late.pubsub.whenReady())
+    publishAll(a, [1])
+    await net.run(100)
+    expect(late.seen).toEqual([1])
+  }))
