@@ -31,7 +31,7 @@ import { reportLongWait } from './wait-report.ts'
  * In its own server, an error of the handler is logged, and costs one request: it gets 500, or is cut if its response has
  * begun. Idle connections stay open for 75 s. `registration.server` gives the server, to change that or to attach WebSockets.
  *
- * A stop waits for the promise of the handler, also after the response, unless the handler awaits that stop.
+ * A stop waits for the promise of the handler, also after the response. So a handler starts a stop without awaiting it.
  *
  * A stop is no error. If a drain or a shutdown begins first, it resolves with an ended registration, whose `ready` is false.
  * It first waits for that shutdown, so `after` must not await this function. After a signal, the process has usually ended by then.
@@ -98,7 +98,7 @@ export async function serve<Metadata extends object>(
   }
   if (served === undefined) {
     // The code after this call could throw on the closed registry, and so cut the clean-up short.
-    if (lifecycle.isShutDown) await lifecycle.handlers.excuseWaiter(registry.stopRequests.finished)
+    if (lifecycle.isShutDown) await registry.stopRequests.finished
     // Not sooner, because another service may still drain on it.
     if (isLate && isGrpcServer(server)) server.tryShutdown(() => undefined)
     else if (isLate && isServer(server) && server.listening) server.close()
