@@ -135,7 +135,7 @@ export default defineConfig(({ mode }) => {
       // Tests cause faults on purpose, and real nodes warn of them on stderr.
       onConsoleLog: (log) => !log.startsWith('rollcall: '),
       globalSetup: ['test/support/plain-environment.ts', 'test/support/bundled.ts'],
-      setupFiles: ['test/support/compile-cache.setup.ts', 'test/support/forgotten-monitors.setup.ts'],
+      setupFiles: ['test/support/compile-cache.setup.ts'],
       experimental: { viteModuleRunner: !isNative, nodeLoader: false },
       // Vitest leaves one core idle by default: that is half of a machine with two.
       maxWorkers: availableParallelism(),

@@ -36,9 +36,7 @@ const hasSockets = tests.some((path) => /\/sockets|transports\/libp2p/.test(path
 const test = {
   include: globs(tests, '!(*.heap|*.extra).test.ts'),
   exclude: [`**/{node_modules,browser${hasSockets ? '' : ',sockets'}}/**`],
-  setupFiles: [...(hasSockets ? [] : ['no-sockets']), 'fixed-seed', 'forgotten-monitors.setup'].map(
-    (name) => `test/support/${name}.ts`,
-  ),
+  setupFiles: [...(hasSockets ? [] : ['no-sockets']), 'fixed-seed'].map((name) => `test/support/${name}.ts`),
   isolate: false,
   testTimeout: 300_000,
 }

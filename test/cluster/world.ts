@@ -72,10 +72,7 @@ export class World {
     this.#witness.expectSafe()
   }
 
-  /**
-   * Expects that every node shows all entries of open monitors, and no others. Call it at the end of a test, because it
-   * keeps the monitors in memory. Otherwise the garbage collector could take them earlier, and their entries would end.
-   */
+  /** Expects that every node shows all entries of open monitors, and no others. */
   expectAllShown(): void {
     let open = 0
     for (const monitors of this.#monitors.values()) open += monitors.length

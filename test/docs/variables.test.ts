@@ -5,7 +5,7 @@ import { ERROR_CODES } from '../../src/base/errors.ts'
 import { warnOfUnknownVariables } from '../../src/node/settings/variable-names.ts'
 
 test('each variable in the source, the examples and the manual is known', () => {
-  const codes = [...Object.keys(ERROR_CODES), 'ROLLCALL_NODES_PILE_UP', 'ROLLCALL_MONITOR_FORGOTTEN']
+  const codes = [...Object.keys(ERROR_CODES), 'ROLLCALL_NODES_PILE_UP']
   const names = ['src', 'examples', 'docs']
     .flatMap((folder) => readdirSync(folder, { recursive: true, withFileTypes: true }))
     .filter((entry) => entry.isFile() && !/node_modules|\.vitepress|docs.api/.test(entry.parentPath))

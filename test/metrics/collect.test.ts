@@ -38,15 +38,6 @@ const countListeners = (registry: Registry): object => {
   return [registry, registry.tracker].map((emitter) => counts(emitter as unknown as EventEmitter))
 }
 
-const monitors: Monitor[] = []
-
-/** Creates a monitor and keeps a reference: garbage collection would close it. */
-function createMonitor(): Monitor {
-  const monitor = new Monitor()
-  monitors.push(monitor)
-  return monitor
-}
-
 const PERIOD_MS = 1_500
 
 describe('services', () => {
@@ -54,7 +45,7 @@ describe('services', () => {
     await withThreeNodes(async (scrape, [a, b], net) => {
       a.registry.register({ name: 'Mail', version: '1.0.0' })
       b.registry.register({ name: 'Mail', version: '1.1.0' })
-      b.registry.register({ name: 'Mail', version: '2.0.0', state: 'unready' }, { monitor: createMonitor() })
+      b.registry.register({ name: 'Mail', version: '2.0.0', state: 'unready' }, { monitor: new Monitor() })
       b.registry.register({ name: 'Bills', version: '1.0.0', state: 'starting' })
       await net.run(2 * PERIOD_MS)
       const scraped = await scrape()
@@ -97,7 +88,7 @@ describe('services', () => {
       b.registry.register({ name: 'Mail', version: '1.0.0' })
       await net.run(2 * PERIOD_MS)
       const [entry] = b.tracker.entriesOf(b.id).filter(({ key }) => key === 'Mail')
-      b.tracker.track(createMonitor(), entry!.topic, 'Mail', { ...(entry!.meta as object), ...meta })
+      b.tracker.track(new Monitor(), entry!.topic, 'Mail', { ...(entry!.meta as object), ...meta })
       await net.run(2 * PERIOD_MS)
       const { registry } = b
       expect(
@@ -153,7 +144,7 @@ describe('services', () => {
     await withThreeNodes(async (scrape, [a, b], net) => {
       b.registry.register({ name: 'Mail', version: '1.0.0' })
       const { topic } = b.tracker.entriesOf(b.id).find(({ key }) => key === 'Mail')!
-      b.tracker.track(createMonitor(), topic, 'Junk', 7)
+      b.tracker.track(new Monitor(), topic, 'Junk', 7)
       await net.run(2 * PERIOD_MS)
       expect(a.registry.rejected).toBe(1)
       expect((await scrape()).value('rejected_services_total')).toBe(1)

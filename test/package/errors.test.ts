@@ -14,7 +14,7 @@ test('ERROR_CODES has exactly the codes that the source uses', async () => {
   const text = (await Promise.all(files.map((file) => readFile(join('src', file), 'utf8')))).join('\n')
   const used = new Set([...text.matchAll(/'(ROLLCALL_[A-Z_]+)'/g)].map(([, code]) => code))
   // Process warnings, not errors.
-  for (const name of ['MONITOR_FORGOTTEN', 'NODES_PILE_UP']) used.delete(`ROLLCALL_${name}`)
+  used.delete('ROLLCALL_NODES_PILE_UP')
   // Environment variables of the command, and of `serve`.
   for (const name of ['OBSERVE_MS', 'URL', 'TOKEN', 'READ_TOKEN', 'ADMIN_TOKEN'])
     used.delete(`ROLLCALL_${name}`)

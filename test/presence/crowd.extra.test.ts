@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { Monitor } from '../../src/index.ts'
 import { diffsOf } from '../../src/presence/diffs.ts'
 import {
   createPresence,
@@ -9,7 +10,6 @@ import {
 import { cluster, simulate, type SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { BrowserState } from './browser-state.ts'
 import { ROOM, withRooms } from './rooms.ts'
-import { keptMonitor } from '../support/kept-monitor.ts'
 
 /** Longer than the longest pause of a topic. */
 const CALM_MS = 1_100
@@ -17,7 +17,7 @@ const CALM_MS = 1_100
 type User = ReturnType<typeof enter>
 
 function enter(presence: Presence, key: string) {
-  const user = { key, tab: keptMonitor(), messages: [] as PresenceMessage[] }
+  const user = { key, tab: new Monitor(), messages: [] as PresenceMessage[] }
   presence.track(user.tab, ROOM, key, { step: 0 })
   presence.subscribe(ROOM, (message) => user.messages.push(message), { until: user.tab })
   return user
@@ -88,7 +88,7 @@ test('a large room sends at once when it was quiet, and otherwise within a secon
     for (let at = 0; at < 10_000; at++) here.subscribe(ROOM, () => sends++)
     await net.run(0)
     for (const key of ['ada', 'grace']) {
-      here.track(keptMonitor(), ROOM, key)
+      here.track(new Monitor(), ROOM, key)
       await net.run(0)
       expect(sends).toBe(20_000)
     }
@@ -148,7 +148,7 @@ test('a change in the middle of a batch reaches those before and after it, in or
     let served
     a.clock.setTimer(() => {
       served = [browsers[0].log, browsers.at(-1).log]
-      here.track(keptMonitor(), ROOM, 'ada')
+      here.track(new Monitor(), ROOM, 'ada')
     }, 0)
     await net.run(CALM_MS)
     expect(served).toEqual([['state'], []])

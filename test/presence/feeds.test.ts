@@ -3,7 +3,6 @@ import { Monitor } from '../../src/index.ts'
 import { createPresence, type KeySubscription } from '../../src/presence/index.ts'
 import { BrowserState } from './browser-state.ts'
 import { ROOM, SPREAD_MS, withRooms } from './rooms.ts'
-import { keptMonitor } from '../support/kept-monitor.ts'
 
 test('a subscriber with keys gets only those, and can change them', () =>
   withRooms({}, async ({ net, here }) => {
@@ -57,7 +56,7 @@ test('after a change of a popular key, a subscriber gets the changes of its othe
 test('a room that fills sends each page a few counts, and none for an update', () =>
   withRooms({}, async ({ net, here }) => {
     const sent: string[] = []
-    const tabs = Array.from({ length: 1_000 }, () => keptMonitor())
+    const tabs = Array.from({ length: 1_000 }, () => new Monitor())
     for (const [index, tab] of tabs.entries()) {
       here.track(tab, ROOM, index % 600)
       here.subscribeCount(ROOM, ({ json }) => sent.push(json), { until: tab })
@@ -97,7 +96,7 @@ test('with grace, a reload does not blink, and only the last leave waits', () =>
 
 test('with grace, a node that is down for a short time causes no message', () =>
   withRooms({ graceMs: 100_000 }, async ({ net, a, b, here, there }) => {
-    there.track(keptMonitor(), ROOM, 'ada')
+    there.track(new Monitor(), ROOM, 'ada')
     await net.run(SPREAD_MS)
     const browser = new BrowserState(here, ROOM, { grace: true })
     net.partition([a], [b])
@@ -109,7 +108,7 @@ test('with grace, a node that is down for a short time causes no message', () =>
 
 test.each(['answers', 'is dead'])('the first state of a fresh node waits for a seed that %s', (seed) =>
   withRooms({}, async ({ net, a, b, here }) => {
-    here.track(keptMonitor(), ROOM, 'ada')
+    here.track(new Monitor(), ROOM, 'ada')
     if (seed === 'is dead') a.crash()
     await b.restart({ sameIdentity: false })
     const fresh = createPresence(b.tracker)

@@ -3,7 +3,6 @@ import { Monitor, type RollcallError } from '../../src/index.ts'
 import type { Presence, PresenceFetch } from '../../src/presence/index.ts'
 import { BrowserState } from './browser-state.ts'
 import { ROOM, SPREAD_MS, withRooms } from './rooms.ts'
-import { keptMonitor } from '../support/kept-monitor.ts'
 
 const names = (presences: object): Map<string, object> =>
   new Map(Object.keys(presences).map((key) => [key, { name: key.toUpperCase() }]))
@@ -34,7 +33,7 @@ test('one call adds its data to the state, the joins and the leaves of all subsc
     here.track(ada, ROOM, 'ada')
     await net.run(1)
     ada.close()
-    here.track(keptMonitor(), ROOM, 'grace')
+    here.track(new Monitor(), ROOM, 'grace')
     const late = new BrowserState(here, ROOM)
     await net.run(1)
     expect(fetch.mock.calls.map(([topic, presences]) => [topic, ...Object.keys(presences)])).toEqual([
@@ -57,7 +56,7 @@ test('as in Phoenix, it can change and return its argument, but it cannot drop a
     return { ...presences, linus: { name: 'not here' } }
   }
   return withRooms({ fetch }, async ({ net, here }) => {
-    for (const key of ['ada', 'grace']) here.track(keptMonitor(), ROOM, key, { address: '10.0.0.1' })
+    for (const key of ['ada', 'grace']) here.track(new Monitor(), ROOM, key, { address: '10.0.0.1' })
     const browser = new BrowserState(here, ROOM)
     await net.run(1)
     const { ada, grace } = here.list(ROOM)
@@ -77,12 +76,12 @@ test('changes and new subscribers wait for a running call in order, and other to
     const late = new BrowserState(here, ROOM)
     const other = new BrowserState(here, 'room:other')
     ada.close()
-    here.track(keptMonitor(), ROOM, 'grace')
+    here.track(new Monitor(), ROOM, 'grace')
     await net.run(100)
     expect([calls.length, early.log, late.log, other.log]).toEqual([1, ['state'], [], ['state']])
     calls[0]?.answer()
     await net.run(1)
-    here.track(keptMonitor(), ROOM, 'linus')
+    here.track(new Monitor(), ROOM, 'linus')
     for (const index of [1, 2]) {
       calls[index]?.answer()
       await net.run(1)
@@ -96,7 +95,7 @@ test('a user stays if the node goes down and comes back during a call', () => {
   const { calls, fetch } = slowDatabase()
   return withRooms({ fetch, fetchTimeoutMs: 600_000 }, async ({ net, a, b, here, there }) => {
     const browser = new BrowserState(here, ROOM)
-    there.track(keptMonitor(), ROOM, 'ada')
+    there.track(new Monitor(), ROOM, 'ada')
     await net.run(SPREAD_MS)
     net.partition([a], [b])
     await net.until('ada has left', 60_000, () => here.getByKey(ROOM, 'ada') === undefined)
@@ -128,7 +127,7 @@ test.each<[string, () => unknown, RegExp]>([
   return withRooms({ fetch }, async ({ net, here }) => {
     const problems = recordProblems(here)
     const error = { code: 'ROLLCALL_PRESENCE_FETCH', message: expect.stringMatching(message) as string }
-    here.track(keptMonitor(), ROOM, 'ada')
+    here.track(new Monitor(), ROOM, 'ada')
     const browser = new BrowserState(here, ROOM)
     const rejection = expect(here.fetch(ROOM)).rejects.toMatchObject(error)
     await net.run(5_001)
@@ -136,7 +135,7 @@ test.each<[string, () => unknown, RegExp]>([
     expect(problems).toMatchObject([error])
     expect(browser.state).toEqual(here.list(ROOM))
     isBroken = false
-    here.track(keptMonitor(), ROOM, 'grace')
+    here.track(new Monitor(), ROOM, 'grace')
     await net.run(1)
     expect(browser.state['grace']?.['name']).toBe('GRACE')
   })
@@ -146,7 +145,7 @@ test('a call that takes too long is aborted, and its late answer is ignored', ()
   const { calls, fetch } = slowDatabase()
   return withRooms({ fetch, fetchTimeoutMs: 100 }, async ({ net, here }) => {
     recordProblems(here)
-    here.track(keptMonitor(), ROOM, 'ada')
+    here.track(new Monitor(), ROOM, 'ada')
     const browser = new BrowserState(here, ROOM)
     await net.run(99)
     expect([calls[0]?.signal.aborted, browser.log]).toEqual([false, []])
@@ -166,7 +165,7 @@ test('without a listener, each series of failures is one warning of the process'
     here.subscribe(ROOM, () => undefined)
     await net.run(1)
     for (const key of ['a', 'b', 'good', 'c', 'd']) {
-      here.track(keptMonitor(), ROOM, key)
+      here.track(new Monitor(), ROOM, key)
       await net.run(1)
     }
     expect(warn.mock.calls).toMatchObject(Array(2).fill([{ code: 'ROLLCALL_PRESENCE_FETCH' }]))
@@ -177,11 +176,11 @@ test('close aborts all calls, which is no problem', () => {
   const { calls, fetch } = slowDatabase()
   return withRooms({ fetch }, async ({ net, here }) => {
     const problems = recordProblems(here)
-    here.track(keptMonitor(), ROOM, 'ada')
+    here.track(new Monitor(), ROOM, 'ada')
     const browser = new BrowserState(here, ROOM)
     const rejection = expect(here.fetch(ROOM)).rejects.toMatchObject({ code: 'ROLLCALL_CLOSED' })
     await net.run(1)
-    here.track(keptMonitor(), ROOM, 'grace')
+    here.track(new Monitor(), ROOM, 'grace')
     here.close()
     expect(calls.map(({ signal }) => signal.aborted)).toEqual([true, true])
     await rejection

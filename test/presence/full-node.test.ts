@@ -1,17 +1,10 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { Monitor } from '../../src/index.ts'
 import { createPresence } from '../../src/presence/index.ts'
 import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
 import type { Two } from '../cluster/scenario.ts'
 
 const META = { text: 'x'.repeat(700) }
-
-/** The test holds it until its end, because the entries of a garbage-collected monitor are removed. */
-function openMonitor() {
-  const monitor = new Monitor()
-  onTestFinished(() => monitor.close())
-  return monitor
-}
 
 /** About 950 users of `chat` fit into `small`. */
 async function createSite(net: SimulatedNetwork) {
@@ -26,7 +19,7 @@ async function createSite(net: SimulatedNetwork) {
     reader.on(event, ({ key }) => events.push(`${event} ${key}`))
   reader.on('status', ({ key, online }) => events.push(`status ${key} ${online}`))
   const enter = async (name: string, count: number) => {
-    const monitor = openMonitor()
+    const monitor = new Monitor()
     for (let n = 0; n < count; n++) writer.track(monitor, 'room', `${name}${n}`, META)
     await net.run(20_000)
     return monitor
@@ -68,7 +61,7 @@ test('dropped users go offline when their server dies, except one who has come b
     expect(events).not.toContain('offline user1')
     chat.crash()
     await net.run(4_000)
-    reader.track(openMonitor(), 'room', 'user0')
+    reader.track(new Monitor(), 'room', 'user0')
     await net.run(11_000)
     expect(reader.online('room')).toEqual(['user0'])
     expect(events.filter((event) => event.startsWith('offline user'))).toHaveLength(899)

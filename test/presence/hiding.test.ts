@@ -3,7 +3,6 @@ import { Monitor } from '../../src/index.ts'
 import type { PresenceFetch, PresenceShow } from '../../src/presence/index.ts'
 import { BrowserState } from './browser-state.ts'
 import { ROOM, withRooms } from './rooms.ts'
-import { keptMonitor } from '../support/kept-monitor.ts'
 
 const META = { status: 'here', address: 'secret', mail: 'secret' }
 const REF = { phx_ref: expect.any(String) as string }
@@ -33,7 +32,7 @@ test.each<[string, PresenceShow]>([
 ])('if show %s, only the ref is shown', (_, show) =>
   withRooms({ show }, async ({ net, here }) => {
     const problem = vi.fn()
-    here.on('problem', problem).track(keptMonitor(), ROOM, 'ada', META)
+    here.on('problem', problem).track(new Monitor(), ROOM, 'ada', META)
     const browser = new BrowserState(here, ROOM)
     await net.run(1)
     expect(browser.state).toEqual({ ada: { metas: [REF] } })
@@ -50,7 +49,7 @@ test.each([{}, { keys: ['ada'] }])(
       return { ada: { name: 'Ada', metas: [{ ...ada?.metas[0], address: undefined, mail: '***' }] } }
     })
     return withRooms({ fetch }, async ({ net, here }) => {
-      here.on('problem', vi.fn()).track(keptMonitor(), ROOM, 'ada', META)
+      here.on('problem', vi.fn()).track(new Monitor(), ROOM, 'ada', META)
       const whole = await here.fetch(ROOM)
       isDown = true
       fetch.mockClear()

@@ -2,7 +2,6 @@ import { expect, test, vi } from 'vitest'
 import { Monitor } from '../../src/index.ts'
 import { createPresence } from '../../src/presence/index.ts'
 import { recordKeyEvents, ROOM, SPREAD_MS, withRooms } from './rooms.ts'
-import { keptMonitor } from '../support/kept-monitor.ts'
 
 const graceMs = 5_000
 
@@ -41,14 +40,14 @@ test('a reload does not flicker, and graceMs counts from the last leave', () =>
 
 test.each(['closes', 'is killed'])('when a server %s, only users who do not move go offline', (end) =>
   withRooms({ graceMs }, async ({ net, b, here, there }) => {
-    for (const key of ['ada', 'grace']) there.track(keptMonitor(), ROOM, key)
+    for (const key of ['ada', 'grace']) there.track(new Monitor(), ROOM, key)
     await net.run(SPREAD_MS)
     const events = [recordKeyEvents(here), recordKeyEvents(there)]
     if (end === 'closes') await net.settle(b.close())
     else b.crash()
     await net.until('both have left', 1_000, () => Object.keys(here.list(ROOM)).length === 0)
     await net.run(graceMs / 2)
-    here.track(keptMonitor(), ROOM, 'ada')
+    here.track(new Monitor(), ROOM, 'ada')
     await net.run(graceMs)
     expect(events).toEqual([['offline grace'], []])
   }),
@@ -57,7 +56,7 @@ test.each(['closes', 'is killed'])('when a server %s, only users who do not move
 test('the users of a node that is cut off go offline, and come back with it', () =>
   withRooms({ graceMs }, async ({ net, a, b, here, there }) => {
     const events = recordKeyEvents(here)
-    there.track(keptMonitor(), ROOM, 'ada')
+    there.track(new Monitor(), ROOM, 'ada')
     await net.run(SPREAD_MS)
     net.partition([a], [b])
     await net.until('ada is offline', 60_000, () => events.length === 2)
@@ -81,7 +80,7 @@ test('keys that are older than the presence are online, and services are no keys
 
 test('all listeners see the same order, also if one of them tracks the key again', () =>
   withRooms({}, async ({ net, here }) => {
-    here.once('offline', ({ topic, key }) => here.track(keptMonitor(), topic, key))
+    here.once('offline', ({ topic, key }) => here.track(new Monitor(), topic, key))
     const events = recordKeyEvents(here)
     const tab = new Monitor()
     here.track(tab, ROOM, 'ada')

@@ -7,7 +7,6 @@ import { CountedClock } from '../support/counted-clock.ts'
 import { settle } from '../support/settle.ts'
 import { BrowserState, sorted } from './browser-state.ts'
 import { ROOM, SPREAD_MS, withRooms } from './rooms.ts'
-import { keptMonitor } from '../support/kept-monitor.ts'
 
 const REF = expect.stringMatching(/^[\w-]{13,}$/) as string
 const coded = (code: string, message = /./): unknown =>
@@ -16,10 +15,10 @@ const coded = (code: string, message = /./): unknown =>
 describe('metas', () => {
   test('list groups the metas of all nodes by key, and each has the same unique ref everywhere', () =>
     withRooms({}, async ({ net, here, there }) => {
-      here.track(keptMonitor(), ROOM, 'ada', { device: 'phone' })
-      there.track(keptMonitor(), ROOM, 'ada', { device: 'laptop', avatar: undefined })
-      there.track(keptMonitor(), ROOM, 'grace')
-      there.track(keptMonitor(), 'room:other', 'linus')
+      here.track(new Monitor(), ROOM, 'ada', { device: 'phone' })
+      there.track(new Monitor(), ROOM, 'ada', { device: 'laptop', avatar: undefined })
+      there.track(new Monitor(), ROOM, 'grace')
+      there.track(new Monitor(), 'room:other', 'linus')
       await net.run(SPREAD_MS)
       const list = here.list(ROOM)
       expect(list).toEqual({
@@ -41,11 +40,11 @@ describe('metas', () => {
 
   test('a restarted node does not repeat its refs', () =>
     withRooms({}, async ({ net, b, here, there }) => {
-      there.track(keptMonitor(), ROOM, 'ada')
+      there.track(new Monitor(), ROOM, 'ada')
       const before = there.list(ROOM)
       await net.run(SPREAD_MS)
       await b.restart()
-      createPresence(b.tracker).track(keptMonitor(), ROOM, 'ada')
+      createPresence(b.tracker).track(new Monitor(), ROOM, 'ada')
       await net.run(2 * SPREAD_MS)
       expect(here.list(ROOM)).toEqual({ ada: { metas: [{ phx_ref: REF }] } })
       expect(here.list(ROOM)).not.toEqual(before)
@@ -133,8 +132,8 @@ describe('metas', () => {
       }
       const presence = createPresence(a.tracker as Tracker<Topics>)
       // @ts-expect-error The status has another type.
-      presence.track(keptMonitor(), 'room:other', 'ada', { status: 'gone' })
-      presence.track(keptMonitor(), ROOM, 'ada', { status: 'here' })
+      presence.track(new Monitor(), 'room:other', 'ada', { status: 'gone' })
+      presence.track(new Monitor(), ROOM, 'ada', { status: 'here' })
       const status = createPresence<Topics>(a.registry).getByKey(ROOM, 'ada')!.metas[0]!.status
       expectTypeOf(status).toEqualTypeOf<'here' | 'away'>()
       expect(status).toBe('here')
@@ -240,8 +239,8 @@ describe('close', () => {
   test('a presence closes with its node, and does not tell its subscribers that everybody has left', () =>
     withRooms({}, async ({ net, a, here, there }) => {
       const { tracker } = a
-      here.track(keptMonitor(), ROOM, 'ada')
-      there.track(keptMonitor(), ROOM, 'grace')
+      here.track(new Monitor(), ROOM, 'ada')
+      there.track(new Monitor(), ROOM, 'grace')
       await net.run(SPREAD_MS)
       const browser = new BrowserState(here, ROOM)
       await net.run(1)

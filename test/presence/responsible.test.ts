@@ -3,7 +3,6 @@ import { Monitor } from '../../src/index.ts'
 import { createPresence, type Presence } from '../../src/presence/index.ts'
 import { cluster, simulate } from '../../src/testing/index.ts'
 import { recordKeyEvents, ROOM, SPREAD_MS, withRooms } from './rooms.ts'
-import { keptMonitor } from '../support/kept-monitor.ts'
 
 function store(presence: Presence, stored: string[]): Presence {
   for (const event of ['online', 'offline'] as const) {
@@ -43,18 +42,18 @@ test.each(['removeAllListeners', 'close'] as const)(
       here.removeAllListeners().on('online', vi.fn())
       await net.run(SPREAD_MS)
       const stored: string[] = []
-      store(there, stored).track(keptMonitor(), ROOM, 'ada')
+      store(there, stored).track(new Monitor(), ROOM, 'ada')
       here[end]()
       await net.run(SPREAD_MS)
-      there.track(keptMonitor(), ROOM, 'grace')
+      there.track(new Monitor(), ROOM, 'grace')
       expect(stored).toEqual(['online grace'])
     }),
 )
 
 test('only the last node fires offline when it closes, for waiting keys and its own', () =>
   withRooms({ graceMs: 60_000 }, async ({ net, a, b, here, there }) => {
-    here.track(keptMonitor(), ROOM, 'ada')
-    there.track(keptMonitor(), ROOM, 'grace')
+    here.track(new Monitor(), ROOM, 'ada')
+    there.track(new Monitor(), ROOM, 'grace')
     await net.run(SPREAD_MS)
     const stored: string[] = []
     const ofFirst = recordKeyEvents(there)
@@ -70,8 +69,8 @@ test('only the last node fires offline when it closes, for waiting keys and its 
 test('a node that remains but does not listen holds no offline back', () =>
   withRooms({}, async ({ net, a, here, there }) => {
     const stored: string[] = []
-    store(here, stored).track(keptMonitor(), ROOM, 'ada')
-    there.track(keptMonitor(), ROOM, 'grace')
+    store(here, stored).track(new Monitor(), ROOM, 'ada')
+    there.track(new Monitor(), ROOM, 'grace')
     await net.run(SPREAD_MS)
     await net.settle(a.close())
     expect(stored).toEqual(['online ada', 'online grace', 'offline ada'])

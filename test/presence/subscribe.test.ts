@@ -3,7 +3,6 @@ import { Monitor } from '../../src/index.ts'
 import { nextUncaught } from '../tracker/uncaught.ts'
 import { BrowserState } from './browser-state.ts'
 import { ROOM, SPREAD_MS, withRooms } from './rooms.ts'
-import { keptMonitor } from '../support/kept-monitor.ts'
 
 test('a subscriber gets the state, and then one diff for the changes of a turn, only of its topic', () =>
   withRooms({}, async ({ net, here }) => {
@@ -12,10 +11,10 @@ test('a subscriber gets the state, and then one diff for the changes of a turn, 
     here.track(ada, ROOM, 'ada')
     expect(browser.log).toEqual([])
     await net.run(1)
-    for (const key of ['grace', 'linus']) here.track(keptMonitor(), ROOM, key)
+    for (const key of ['grace', 'linus']) here.track(new Monitor(), ROOM, key)
     ada.close()
     await net.run(1)
-    here.track(keptMonitor(), 'room:other', 'ada')
+    here.track(new Monitor(), 'room:other', 'ada')
     await net.run(1)
     expect(browser.log).toEqual(['state ada', 'diff +grace +linus -ada'])
     const [, diff] = browser.messages
@@ -27,7 +26,7 @@ test('all subscribers of a topic get the same message object', () =>
   withRooms({}, async ({ net, here }) => {
     const [first, second] = [new BrowserState(here, ROOM), new BrowserState(here, ROOM)]
     await net.run(1)
-    here.track(keptMonitor(), ROOM, 'ada')
+    here.track(new Monitor(), ROOM, 'ada')
     await net.run(1)
     expect(first.log).toEqual(['state', 'diff +ada'])
     for (const [index, message] of first.messages.entries()) expect(second.messages[index]).toBe(message)
@@ -69,7 +68,7 @@ test('a subscription ends by its function or with its connection, and the topic 
     const next = new BrowserState(here, ROOM)
     other.unsubscribe()
     await net.run(1)
-    here.track(keptMonitor(), ROOM, 'grace')
+    here.track(new Monitor(), ROOM, 'grace')
     await net.run(1)
     expect([own.log, other.log, next.log]).toEqual([
       ['state ada'],
@@ -83,7 +82,7 @@ test('a listener can track, subscribe and unsubscribe', () =>
     let inner: BrowserState | undefined
     here.subscribe(ROOM, ({ event }) => {
       if (event !== 'presence_state') return
-      here.track(keptMonitor(), ROOM, 'ada')
+      here.track(new Monitor(), ROOM, 'ada')
       inner = new BrowserState(here, ROOM)
       removed.unsubscribe()
     })
@@ -98,10 +97,10 @@ test('a subscription that begins in an event of the tracker gets no change twice
     await net.run(1)
     let late: BrowserState | undefined
     a.tracker.once('diff', () => {
-      here.track(keptMonitor(), ROOM, 'grace')
+      here.track(new Monitor(), ROOM, 'grace')
       late = new BrowserState(here, ROOM)
     })
-    here.track(keptMonitor(), ROOM, 'ada')
+    here.track(new Monitor(), ROOM, 'ada')
     await net.run(1)
     expect([early.log, late?.log]).toEqual([['state', 'diff +ada +grace'], ['state ada grace']])
   }))
@@ -117,7 +116,7 @@ test('a listener that throws stops neither the others nor its later messages', (
     const uncaught = nextUncaught()
     await net.run(1)
     expect(await uncaught).toBe(error)
-    here.track(keptMonitor(), ROOM, 'ada')
+    here.track(new Monitor(), ROOM, 'ada')
     await net.run(1)
     expect([events, browser.log]).toEqual([
       ['presence_state', 'presence_diff'],

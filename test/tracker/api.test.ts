@@ -1,4 +1,4 @@
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { Json } from '../../src/core/json.ts'
 import { RollcallError } from '../../src/base/errors.ts'
 import { Monitor, monitorState } from '../../src/tracker/monitors/monitor.ts'
@@ -8,7 +8,6 @@ import { codeOf } from '../wire/codes.ts'
 import { RemoteNode } from './observer.ts'
 import { startAlone, type LoneNode } from './stub-transport.ts'
 import { nextUncaught } from './uncaught.ts'
-import { keptMonitor } from '../support/kept-monitor.ts'
 
 const PERIOD_MS = 1_500
 
@@ -21,17 +20,10 @@ function stateOf({ tracker, transport }: LoneNode) {
   }
 }
 
-/** A monitor that stays open until the test ends. */
-function openMonitor(): Monitor {
-  const monitor = new Monitor()
-  onTestFinished(() => monitor.close())
-  return monitor
-}
-
 /** Starts a node with an open monitor that has one entry, and a closed monitor. `diffs` records all later diffs. */
 async function prepared(options: Parameters<typeof startAlone>[0] = {}) {
   const node = await startAlone({ flush: 'eager', ...options })
-  const monitor = openMonitor()
+  const monitor = new Monitor()
   const closed = new Monitor()
   const ref = node.tracker.track(monitor, 'topic', 'key', { n: 1 })
   closed.close()
@@ -204,13 +196,13 @@ describe('track', () => {
     const { tracker, monitor } = node
     tracker.track(monitor, 'topic', 'second', 1)
     expect(codeOf(() => tracker.track(monitor, 'topic', 'third', 1))).toBe('ROLLCALL_LIMIT_EXCEEDED')
-    expect(codeOf(() => tracker.track(keptMonitor(), 'topic', 'third', 1))).toBe('ROLLCALL_LIMIT_EXCEEDED')
+    expect(codeOf(() => tracker.track(new Monitor(), 'topic', 'third', 1))).toBe('ROLLCALL_LIMIT_EXCEEDED')
     expect(tracker.list('topic')).toHaveLength(2)
     expect(tracker.update(monitor, 'topic', 'second', 2)).toBeGreaterThan(0)
     tracker.untrack(monitor, 'topic', 'second')
     expect(codeOf(() => tracker.track(monitor, 'topic', 'third', 1))).toBe('nothing')
     monitor.close()
-    const other = openMonitor()
+    const other = new Monitor()
     tracker.track(other, 'topic', 'one', 1)
     tracker.track(other, 'topic', 'two', 1)
     expect(codeOf(() => tracker.track(other, 'topic', 'three', 1))).toBe('ROLLCALL_LIMIT_EXCEEDED')
@@ -218,7 +210,7 @@ describe('track', () => {
 
   test('refuses writes above maxWritesPerSecond after a burst, except removals and urgent updates', async () => {
     const { tracker, clock } = await startAlone({ maxWritesPerSecond: 2 })
-    const monitor = openMonitor()
+    const monitor = new Monitor()
     const write = (key: string): string => codeOf(() => tracker.track(monitor, 'topic', key, 1))
     const codes = Array.from({ length: 21 }, (_, index) => write(`k${index}`))
     expect(codes).toEqual([...Array<string>(20).fill('nothing'), 'ROLLCALL_LIMIT_EXCEEDED'])
@@ -297,7 +289,7 @@ describe('update', () => {
     }
     const node = await prepared()
     await expectRefused(node, 'ROLLCALL_NOT_TRACKED', (tracker) =>
-      tracker.update(keptMonitor(), 'topic', 'key', 1),
+      tracker.update(new Monitor(), 'topic', 'key', 1),
     )
   })
 
@@ -412,7 +404,7 @@ describe('untrack', () => {
       ({ tracker, monitor }: Prepared) => tracker.untrack(monitor, 'topic', 'other'),
       ({ tracker, monitor }: Prepared) => tracker.untrack(monitor, 'other'),
       ({ tracker, closed }: Prepared) => tracker.untrack(closed),
-      ({ tracker }: Prepared) => tracker.untrack(keptMonitor(), 'topic', 'key'),
+      ({ tracker }: Prepared) => tracker.untrack(new Monitor(), 'topic', 'key'),
       // The `$node` entry has no monitor.
       ({ tracker, monitor }: Prepared) => tracker.untrack(monitor, '$node', tracker.name),
     ]) {

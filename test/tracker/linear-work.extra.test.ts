@@ -5,7 +5,6 @@ import { Monitor } from '../../src/index.ts'
 import { EventQueue } from '../../src/base/emitter.ts'
 import { monitorState } from '../../src/tracker/monitors/monitor.ts'
 import { recordKeyEvents, ROOM, withRooms } from '../presence/rooms.ts'
-import { keptMonitor } from '../support/kept-monitor.ts'
 
 /** Sums the sizes of the collections on which `work` calls a method whose cost can grow with that size. */
 function itemsVisited(
@@ -57,7 +56,7 @@ test('a tab that closes does not list the other tabs of its user', () =>
   withRooms({}, async ({ net, a, here }) => {
     const events = recordKeyEvents(here)
     const getByKey = vi.spyOn(a.tracker, 'getByKey')
-    const tabs = numbers(10).map(() => keptMonitor())
+    const tabs = numbers(10).map(() => new Monitor())
     for (const tab of tabs) here.track(tab, ROOM, 'guest')
     for (const tab of tabs) {
       tab.close()
@@ -71,7 +70,7 @@ test('a tab that closes does not list the other tabs of its user', () =>
 test('a name that keeps returning among many others is not deleted from a large map each time', () =>
   withRooms({}, ({ here, a: { registry, tracker } }) => {
     const shared = new Monitor()
-    const come = (name: string, tab = keptMonitor()) => {
+    const come = (name: string, tab = new Monitor()) => {
       here.track(shared, ROOM, name)
       here.track(tab, name, 'guest')
       const service = registry.register({ name, version: '1.0.0' })

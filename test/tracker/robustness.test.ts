@@ -2,11 +2,11 @@ import { describe, expect, test } from 'vitest'
 import type { Entry } from '../../src/core/frame.ts'
 import type { Json } from '../../src/core/json.ts'
 import { expectSame, simulate, type SeededRandom, type SimNode } from '../../src/testing/index.ts'
-import type { Monitor } from '../../src/tracker/monitors/monitor.ts'
+import { Monitor } from '../../src/tracker/monitors/monitor.ts'
 import type { Tracker } from '../../src/tracker/tracker.ts'
 import { encodeBeat } from '../../src/wire/gossip.ts'
 import { WIRE_LIMITS } from '../../src/wire/limits.ts'
-import { changes, recordFrames, list, openMonitor, startNode, startNodes, TOPIC } from './phoenix/cluster.ts'
+import { changes, recordFrames, list, startNode, startNodes, TOPIC } from './phoenix/cluster.ts'
 import { PERIODS, RemoteNode } from './observer.ts'
 import { startAlone } from './stub-transport.ts'
 
@@ -56,7 +56,7 @@ function changeAtRandom(node: SimNode, monitors: Monitor[], random: SeededRandom
   const monitor = monitors[Math.floor(random.next() * monitors.length)]
   const action = random.next()
   if (monitor === undefined || action < 0.4) {
-    const next = openMonitor()
+    const next = new Monitor()
     node.tracker.track(next, TOPIC, `key ${Math.floor(random.next() * 5)}`, { n: 0 })
     monitors.push(next)
   } else if (action < 0.8) {
@@ -128,7 +128,7 @@ describe('diffs', () => {
 
 describe('transfers', () => {
   const many = (node: SimNode, count: number, meta: Json) => {
-    const monitor = openMonitor()
+    const monitor = new Monitor()
     for (let index = 0; index < count; index++)
       node.tracker.track(monitor, TOPIC, `${node.name} ${index}`, meta)
   }
@@ -169,7 +169,7 @@ describe('transfers', () => {
 
   test('a frame that is too large for gossip is replaced by a heartbeat', async () => {
     const { tracker, transport, clock } = await startAlone({ ...PERIODS, maxFrameBytes: 256 })
-    const monitor = openMonitor()
+    const monitor = new Monitor()
     await clock.advance(1_000)
     const { length } = transport.beats
     tracker.track(monitor, TOPIC, 'big', 'x'.repeat(256))
@@ -265,7 +265,7 @@ describe('an invalid message', () => {
     ['with too many entries', () => bytesOf(nodeWithEntries(12).beat(0)), 'ROLLCALL_FRAME_LIMIT', true],
   ])('%s is rejected and changes nothing', async (_, make, code, isForwarded) => {
     const { tracker, transport } = await startAlone({ maxEntriesPerNode: 10, maxLogWrites: 10 })
-    const mine = openMonitor()
+    const mine = new Monitor()
     tracker.track(mine, TOPIC, 'mine', 1)
     const before = everything(tracker)
     const rejected: unknown[] = []
@@ -279,7 +279,7 @@ describe('an invalid message', () => {
 
   test('with the id of this node changes nothing', async () => {
     const { tracker, transport } = await startAlone()
-    const mine = openMonitor()
+    const mine = new Monitor()
     tracker.track(mine, TOPIC, 'mine', 1)
     const before = everything(tracker)
     const forged = new RemoteNode(tracker.id, Number.MAX_SAFE_INTEGER)

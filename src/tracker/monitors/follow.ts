@@ -38,23 +38,15 @@ export function isFollowable(source: unknown): source is Followable {
 /**
  * Calls back once when the source ends. The reason is that of the monitor or signal, or the name of the event.
  * Returns a function that cancels this.
- *
- * The source holds a reference to `onEnd`. The returned function references neither of them, so it can be kept
- * without keeping them alive.
  */
 export function follow(source: Followable, onEnd: OnEnd): () => void {
   const followers = followersOf.getOrInsertComputed(source, startFollowing)
   const key = Symbol('follower')
   followers.onEnds.set(key, onEnd)
-  return unfollower(new WeakRef(source), key)
-}
-
-/** Not a closure within `follow`: all closures of one call keep everything alive that any of them uses. */
-function unfollower(weak: WeakRef<Followable>, key: symbol): () => void {
   return () => {
-    const source = weak.deref()
-    const followers = source === undefined ? undefined : followersOf.get(source)
-    if (source === undefined || followers?.onEnds.delete(key) !== true || followers.onEnds.size > 0) return
+    if (followersOf.get(source) !== followers) return
+    followers.onEnds.delete(key)
+    if (followers.onEnds.size > 0) return
     followersOf.delete(source)
     followers.stop()
   }
@@ -142,7 +134,7 @@ function stateOfUdp(socket: UdpSocket): 'unbound' | 'bound' | 'closed' {
 
 /** Closes a monitor whose connection has ended. The event of that can wait for a slow client without a limit. */
 export function closeIfEnded(state: MonitorState): void {
-  const source = state.source?.deref()
+  const { source } = state
   const ending = source && endingOf(source)
   if (ending?.hasEnded === true) state.close(ending.reason)
 }
@@ -151,7 +143,7 @@ export function closeIfEnded(state: MonitorState): void {
 export function canWrite(state: MonitorState): boolean {
   closeIfEnded(state)
   if (state.closed) return false
-  const source = state.source?.deref()
+  const { source } = state
   if (source instanceof MonitorState) return canWrite(source)
   return !isRecord(source) || (source['writableEnded'] !== true && source['destroyed'] !== true)
 }

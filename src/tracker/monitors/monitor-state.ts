@@ -10,8 +10,7 @@ export interface Dependent {
 }
 
 /**
- * The state of a monitor. `Monitor` is the handle of the caller. Code that ties something to a monitor references
- * only this state, so that a forgotten handle can be garbage collected.
+ * The state of a monitor, to which the library ties entries and subscriptions. `Monitor` is its public side.
  *
  * A server has a monitor for each connection, and most have one dependent. So the sets are made only when needed.
  */
@@ -20,8 +19,8 @@ export class MonitorState {
     shareClass(this, keyOfVersion('MonitorState'))
   }
 
-  /** What the monitor follows. */
-  source: WeakRef<object> | undefined
+  /** What the monitor follows, until it closes. */
+  source: object | undefined
   /** Those of `beforeClose`. */
   #early: Set<Dependent> | undefined
   #first: Dependent | undefined
@@ -51,6 +50,7 @@ export class MonitorState {
     this.#reason = reason
     this.#cleanup?.()
     this.#cleanup = undefined
+    this.source = undefined
     if (this.#early !== undefined) for (const dependent of this.#early) this.#tell(dependent)
     if (this.#first !== undefined) this.#tell(this.#first)
     if (this.#later !== undefined) for (const dependent of this.#later) this.#tell(dependent)

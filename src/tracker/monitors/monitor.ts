@@ -12,10 +12,7 @@ import { backgroundClock } from '../../base/time/system.ts'
 import { argumentError, CLOCK_METHODS, checkOption, checkOptions, hasMethods } from '../../base/validation.ts'
 
 export interface MonitorOptions {
-  /**
-   * Closes the monitor when the signal aborts, with the same reason. The monitor stays open even if nobody keeps a
-   * reference to it.
-   */
+  /** Closes the monitor when the signal aborts, with the same reason. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -23,17 +20,6 @@ export interface LeaseOptions {
   /** Default: the system clock, with timers that do not keep the process alive. */
   readonly clock?: Clock | undefined
 }
-
-const forgotten = new FinalizationRegistry<MonitorState>((state) => {
-  // If nothing is tied to the monitor, nothing is lost.
-  if (state.closed || !state.isObserved) return
-  state.close('garbage collected')
-  process.emitWarning('An open monitor was garbage collected, so its entries were removed.', {
-    type: 'RollcallWarning',
-    code: 'ROLLCALL_MONITOR_FORGOTTEN',
-    detail: 'Keep a reference to a monitor for as long as it must stay open, or close it.',
-  })
-})
 
 /** Another copy of this package cannot read the private field. */
 const STATE = keyOfVersion('Monitor.state')
@@ -43,9 +29,8 @@ let copyHandle: (monitor: Monitor) => Monitor
 /**
  * Entries are tied to a monitor. When it closes, they are removed on every node. One monitor can have many entries.
  *
- * A monitor closes by `close`, by `using`, by a signal, or when the object that it follows ends (`Monitor.of`). Keep
- * a reference to it. An open monitor with entries that is garbage collected closes, and `process.emitWarning` reports
- * it.
+ * A monitor closes by `close`, by `using`, by a signal, or when the object that it follows ends (`Monitor.of`).
+ * Until then its entries stay, whether or not the program keeps a reference to it.
  */
 export class Monitor implements Disposable {
   #state = new MonitorState()
@@ -72,7 +57,6 @@ export class Monitor implements Disposable {
     checkOptions(options, ['signal'])
     const { signal } = options
     checkOption(signal === undefined || isAbortSignal(signal), 'signal', signal, 'must be an AbortSignal')
-    forgotten.register(this, this.#state)
     if (signal !== undefined) this.#follow(signal)
   }
 
@@ -81,7 +65,7 @@ export class Monitor implements Disposable {
    * `ChildProcess` (`exit`), a socket of `net`, `ws` or Socket.IO, a standard `WebSocket`, a `ServerResponse`,
    * another monitor, an `AbortSignal`, or any emitter of `close` or `exit`. If the
    * object has already ended, the monitor is closed. A server that does not listen yet counts as alive. If its `listen`
-   * fails, the monitor closes. The object references the monitor, so you need not keep it.
+   * fails, the monitor closes.
    *
    * A `ServerResponse` ends when it has been sent, or when its client leaves. A socket of Socket.IO ends when it disconnects
    * from its namespace, or when its connection closes.
@@ -149,13 +133,13 @@ export class Monitor implements Disposable {
     }
     const unfollow = follow(source, (reason) => this.close(reason))
     this.#state.onCleanup(unfollow)
-    this.#state.source = new WeakRef(source)
+    this.#state.source = source
   }
 }
 
 /**
- * A monitor that closes with the reason `'expired'` unless it is renewed in time. It also expires if nobody keeps a
- * reference to it. Time in which this process is blocked or suspended does not count.
+ * A monitor that closes with the reason `'expired'` unless it is renewed in time. Time in which this process is
+ * blocked or suspended does not count.
  */
 export class Lease extends Monitor {
   readonly #ms: number
@@ -171,7 +155,6 @@ export class Lease extends Monitor {
     this.#ms = checkDuration(ms)
     this.#clock = clock
     this.#timer = this.#start(ms)
-    // The state references this function, and with it the lease, only until the monitor closes.
     stateOf(this).onCleanup(() => this.#timer.cancel())
   }
 
@@ -194,10 +177,7 @@ export class Lease extends Monitor {
 /** @internal The state of a monitor, for code that ties something to it. */
 export const monitorState = (monitor: Monitor): MonitorState => stateOf(monitor)
 
-/**
- * @internal A second handle on the same state. It does not keep `monitor` alive. If `monitor` is garbage collected while
- * open, both close.
- */
+/** @internal A second handle on the same state. */
 export const secondHandle = (monitor: Monitor): Monitor => copyHandle(monitor)
 
 /** @internal Throws `ROLLCALL_INVALID_ARGUMENT` if a value that is no `Monitor` looks like one. */

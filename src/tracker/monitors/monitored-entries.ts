@@ -11,10 +11,7 @@ interface OnlyEntry {
 /** Refs by topic and key. */
 type Refs = ChurnMap<string, ChurnMap<string, number>>
 
-/**
- * Which entries of this node belong to which monitor. It references only the state of a monitor, so that a forgotten
- * handle can be garbage collected.
- */
+/** Which entries of this node belong to which monitor. */
 export class MonitoredEntries implements Dependent {
   /** Most monitors have one entry. Two maps for it would take 400 bytes. */
   readonly #monitors = new ChurnMap<MonitorState, OnlyEntry | Refs>()

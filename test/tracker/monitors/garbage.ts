@@ -1,7 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { onTestFinished } from 'vitest'
 
 setFlagsFromString('--expose-gc')
 export const gc = runInNewContext('gc') as () => void
@@ -28,28 +27,4 @@ export async function collectAll(): Promise<void> {
     gc()
     await setImmediate()
   }
-}
-
-/** Calls `listener` with each warning about a forgotten monitor. Returns a function that ends this. */
-export function onForgottenMonitor(listener: (warning: Error) => void): () => void {
-  const onWarning = (warning: NodeJS.ErrnoException): void => {
-    if (warning.code === 'ROLLCALL_MONITOR_FORGOTTEN') listener(warning)
-  }
-  process.on('warning', onWarning)
-  return () => void process.off('warning', onWarning)
-}
-
-/** Records the warnings about the monitors that this test forgets. They are not printed, and do not fail the file. */
-export async function recordWarnings(): Promise<Error[]> {
-  await collectAll()
-  const others = process.listeners('warning')
-  process.removeAllListeners('warning')
-  const seen: Error[] = []
-  const off = onForgottenMonitor((warning) => seen.push(warning))
-  onTestFinished(async () => {
-    await collectAll()
-    off()
-    for (const other of others) process.on('warning', other)
-  })
-  return seen
 }

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import { simulate, type SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
-import { monitorState, type Monitor } from '../../../src/tracker/monitors/monitor.ts'
+import { monitorState, Monitor } from '../../../src/tracker/monitors/monitor.ts'
 import type { TrackerOptions } from '../../../src/tracker/options.ts'
 import { codeOf } from '../../wire/codes.ts'
-import { changes, list, openMonitor, startNode, startNodes, TOPIC } from './cluster.ts'
+import { changes, list, startNode, startNodes, TOPIC } from './cluster.ts'
 import { PERIODS } from '../observer.ts'
 import { startAlone } from '../stub-transport.ts'
 
@@ -14,7 +14,7 @@ const isObserved = (monitor: Monitor): boolean => monitorState(monitor).isObserv
 describe('untrack', () => {
   test('removes only the entry with this topic and key', async () => {
     const { tracker } = await startAlone()
-    const monitor = openMonitor()
+    const monitor = new Monitor()
     tracker.track(monitor, 'topic', 'key', 1)
     tracker.track(monitor, 'other', 'key', 1)
     tracker.untrack(monitor, 'topic', 'key')
@@ -28,7 +28,7 @@ describe('untrack', () => {
 
   test('removes all entries of a topic in one batch, if there is no key', async () => {
     const { tracker } = await startAlone()
-    const monitor = openMonitor()
+    const monitor = new Monitor()
     for (const key of ['a', 'b', 'c']) tracker.track(monitor, 'topic', key, 1)
     tracker.track(monitor, 'other', 'a', 1)
     const batches: number[] = []
@@ -40,7 +40,7 @@ describe('untrack', () => {
 
   test('removes all entries of the monitor, if there is no topic', async () => {
     const { tracker } = await startAlone()
-    const [monitor, another] = [openMonitor(), openMonitor()]
+    const [monitor, another] = [new Monitor(), new Monitor()]
     for (const topic of ['one', 'two', 'three']) {
       tracker.track(monitor, topic, 'key', 1)
       tracker.track(another, topic, 'key', 2)
@@ -54,12 +54,12 @@ describe('untrack', () => {
 
   test('unlike Phoenix: finds an entry only by its own monitor, topic and key', async () => {
     const { tracker } = await startAlone()
-    const monitor = openMonitor()
+    const monitor = new Monitor()
     tracker.track(monitor, 'topic', 'key', 1)
     for (const [other, topic, key] of [
       [monitor, 'topic', 'other'],
       [monitor, 'other', 'key'],
-      [openMonitor(), 'topic', 'key'],
+      [new Monitor(), 'topic', 'key'],
     ] as const) {
       tracker.untrack(other, topic, key)
       expect(codeOf(() => tracker.update(other, topic, key, 2))).toBe('ROLLCALL_NOT_TRACKED')
@@ -70,7 +70,7 @@ describe('untrack', () => {
 
 test('a monitor can track each topic and key only once', async () => {
   const { tracker } = await startAlone()
-  const [monitor, another] = [openMonitor(), openMonitor()]
+  const [monitor, another] = [new Monitor(), new Monitor()]
   tracker.track(monitor, 'topic', 'key', 1)
   for (const meta of [1, 2]) {
     expect(codeOf(() => tracker.track(monitor, 'topic', 'key', meta))).toBe('ROLLCALL_ALREADY_TRACKED')
@@ -108,7 +108,7 @@ describe.each<{ flush: NonNullable<TrackerOptions['flush']> }>([{ flush: 'period
     const deliver = (net: SimulatedNetwork) => net.run(2 * PERIODS.broadcastPeriodMs)
 
     scenario('track returns the ref that list shows', async (net, primary, node1) => {
-      const ref = primary.tracker.track(openMonitor(), TOPIC, 'key', { name: 'name' })
+      const ref = primary.tracker.track(new Monitor(), TOPIC, 'key', { name: 'name' })
       await deliver(net)
       for (const node of [primary, node1]) {
         expect(node.tracker.list(TOPIC)).toMatchObject([
@@ -120,7 +120,7 @@ describe.each<{ flush: NonNullable<TrackerOptions['flush']> }>([{ flush: 'period
     scenario(
       '100 topics are listed, and are gone after their entries were removed one by one',
       async (net, primary, node1) => {
-        const monitor = openMonitor()
+        const monitor = new Monitor()
         const refs = TOPICS.map((topic) => primary.tracker.track(monitor, topic, 'key', topic))
         expect(new Set(refs).size).toBe(100)
         await deliver(net)
@@ -137,7 +137,7 @@ describe.each<{ flush: NonNullable<TrackerOptions['flush']> }>([{ flush: 'period
     )
 
     scenario('removing 100 entries at once causes one diff', async (net, primary, node1) => {
-      const monitor = openMonitor()
+      const monitor = new Monitor()
       for (const topic of TOPICS) primary.tracker.track(monitor, topic, 'key', topic)
       await deliver(net)
       primary.forgetEvents()
@@ -153,7 +153,7 @@ describe.each<{ flush: NonNullable<TrackerOptions['flush']> }>([{ flush: 'period
     scenario(
       'unlike Phoenix: an update keeps the ref, raises the version, and accepts a meta or a function',
       async (net, primary, node1) => {
-        const monitor = openMonitor()
+        const monitor = new Monitor()
         const ref = primary.tracker.track(monitor, TOPIC, 'key', { count: 1 })
         const versions: (number | undefined)[] = []
         const noteVersion = () => versions.push(primary.tracker.getByKey(TOPIC, 'key')[0]?.version)
@@ -177,7 +177,7 @@ describe.each<{ flush: NonNullable<TrackerOptions['flush']> }>([{ flush: 'period
     )
 
     scenario('a node that restarts after a close has no entries', async (net, primary, node1) => {
-      const monitor = openMonitor()
+      const monitor = new Monitor()
       node1.tracker.track(monitor, TOPIC, 'key', 1)
       await deliver(net)
       const { tracker } = node1
@@ -201,7 +201,7 @@ describe('two trackers in one process', () => {
   test('can share a monitor, and a tracker that closes removes only its own entry', () =>
     simulate({ seed: 5 }, async (net) => {
       const [primary, node1] = await startNodes(net, 2)
-      const monitor = openMonitor()
+      const monitor = new Monitor()
       primary.tracker.track(monitor, TOPIC, 'shared', 'primary')
       node1.tracker.track(monitor, TOPIC, 'shared', 'node1')
       await net.run(2 * PERIODS.broadcastPeriodMs)
@@ -218,7 +218,7 @@ describe('two trackers in one process', () => {
   test('can close at the same time, and their entries disappear', () =>
     simulate({ seed: 6 }, async (net) => {
       const [primary, node1, node2] = await startNodes(net, 3)
-      for (const node of [primary, node1]) node.tracker.track(openMonitor(), TOPIC, node.name, 1)
+      for (const node of [primary, node1]) node.tracker.track(new Monitor(), TOPIC, node.name, 1)
       await net.run(2 * PERIODS.broadcastPeriodMs)
       await net.settle(Promise.all([primary.close(), node1.close()]), 2_000)
       await net.run(50)

@@ -7,20 +7,9 @@ import {
   type SimulatedNetwork,
 } from '../../../src/testing/index.ts'
 import { peekSync } from '../../wire/peek.ts'
-import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
 import { PERIODS } from '../observer.ts'
 
 export const TOPIC = 'lobby'
-
-/** References to all monitors. Without a reference, an open monitor would be garbage collected, and would close. */
-const monitors: Monitor[] = []
-
-/** Creates a monitor that stays open until a test closes it. */
-export function openMonitor(): Monitor {
-  const monitor = new Monitor()
-  monitors.push(monitor)
-  return monitor
-}
 
 /** The names of the nodes in the tests of Phoenix. */
 export const NAMES = ['primary', 'node1', 'node2'] as const

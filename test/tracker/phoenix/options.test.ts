@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import { Monitor } from '../../../src/index.ts'
 import { cluster, expectSame, simulate, type SimNodeOptions } from '../../../src/testing/index.ts'
-import { infoOf, list, NAMES, openMonitor, startNode, startNodes, TOPIC } from './cluster.ts'
+import { infoOf, list, NAMES, startNode, startNodes, TOPIC } from './cluster.ts'
 import { PERIODS } from '../observer.ts'
 
 const DAY_MS = 86_400_000
@@ -58,7 +59,7 @@ describe('a cluster works with', () => {
       const { broadcastPeriodMs, downPeriodMs } = primary.options
       for (const { tracker } of [primary, node1]) {
         for (let index = 0; index < entries; index++)
-          tracker.track(openMonitor(), TOPIC, `key ${index}`, meta)
+          tracker.track(new Monitor(), TOPIC, `key ${index}`, meta)
       }
       const both = () => [primary, node1].every((node) => list(node).length === 2 * entries)
       await net.until(

@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest'
 import { expectSame, simulate, type SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
-import type { Monitor } from '../../../src/tracker/monitors/monitor.ts'
-import { changes, recordFrames, infoOf, list, openMonitor, startNode, startNodes, TOPIC } from './cluster.ts'
+import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
+import { changes, recordFrames, infoOf, list, startNode, startNodes, TOPIC } from './cluster.ts'
 import { PERIODS } from '../observer.ts'
 import { startAlone } from '../stub-transport.ts'
 
 const { broadcastPeriodMs: PERIOD_MS, downPeriodMs, permdownPeriodMs } = PERIODS
 const SEEDS = [1, 2, 3]
 
-const track = (node: SimNode, key: string, monitor = openMonitor()): Monitor => {
+const track = (node: SimNode, key: string, monitor = new Monitor()): Monitor => {
   node.tracker.track(monitor, TOPIC, key, { of: node.name })
   return monitor
 }
@@ -216,7 +216,7 @@ describe('a node that fails', () => {
 
 scenario('a node lists and reports its own entries and those of other nodes', async (net) => {
   const [primary, node1] = await startNodes(net, 2)
-  const ref = primary.tracker.track(openMonitor(), TOPIC, 'local1', { name: 'l1' })
+  const ref = primary.tracker.track(new Monitor(), TOPIC, 'local1', { name: 'l1' })
   expect(changes(primary)).toEqual(['+local1'])
   expect(primary.tracker.list(TOPIC)).toMatchObject([
     { key: 'local1', ref, meta: { name: 'l1' }, node: primary.id },
@@ -242,7 +242,7 @@ scenario('a node lists and reports its own entries and those of other nodes', as
 describe('updates', () => {
   scenario('unlike Phoenix: an update is reported as one update, not as a leave and a join', async (net) => {
     const [primary, node1] = await startNodes(net, 2)
-    const monitor = openMonitor()
+    const monitor = new Monitor()
     const ref = primary.tracker.track(monitor, TOPIC, 'me', { name: 'old' })
     await net.run(2 * PERIOD_MS)
     expect(primary.tracker.update(monitor, TOPIC, 'me', { name: 'new' })).toBe(ref)
@@ -262,7 +262,7 @@ describe('updates', () => {
 
   scenario('unlike Phoenix: a function receives the old meta, and returns the whole new one', async (net) => {
     const [primary, node1] = await startNodes(net, 2)
-    const monitor = openMonitor()
+    const monitor = new Monitor()
     const ref = primary.tracker.track(monitor, TOPIC, 'me', { name: 'old', age: 1 })
     const given: unknown[] = []
     await net.run(2 * PERIOD_MS)
@@ -280,7 +280,7 @@ describe('updates', () => {
   scenario('other nodes see only the result of all changes within one broadcast period', async (net) => {
     const [primary, node1] = await startNodes(net, 2)
     await net.run(2 * PERIOD_MS)
-    const monitor = openMonitor()
+    const monitor = new Monitor()
     primary.tracker.track(monitor, TOPIC, 'me', 1)
     primary.tracker.update(monitor, TOPIC, 'me', 2)
     track(primary, 'short').close()
