@@ -5,10 +5,10 @@ import { http } from '../base/node-http.ts'
 import { RollcallError, toError } from '../base/errors.ts'
 import { describeLost, type Participant } from '../base/stop/participant.ts'
 import { KEEP_ALIVE_MS, ServerCloser } from '../base/stop/server-closer.ts'
-import type { RunningHandlers } from '../registry/lifecycle/running-handlers.ts'
 import type { Registry } from '../registry/registry.ts'
 import { warn } from '../tracker/log/logger.ts'
 import type { GuardedHandler } from './guarded-handler.ts'
+import { RunningHandlers } from './running-handlers.ts'
 
 export const PROBE_PATHS = ['/healthz', '/readyz'] as const
 
@@ -39,7 +39,7 @@ export async function startServer(
   probes: Probes | undefined,
   { host, port }: { readonly host: string | undefined; readonly port: number },
 ): Promise<OwnServer> {
-  const { drain, handlers } = lifecycle
+  const handlers = new RunningHandlers()
   const server: Server = http().createServer((request, response) => {
     const { url = '' } = request
     const path =
@@ -49,7 +49,7 @@ export async function startServer(
       return
     }
     const running = handler(request, response)
-    if (running !== undefined) handlers.add(server, response, running)
+    if (running !== undefined) handlers.add(response, running)
   })
   server.keepAliveTimeout = KEEP_ALIVE_MS
   // Before it listens, because another service may start in the same turn.
@@ -77,22 +77,12 @@ export async function startServer(
       warn(tracker, `graceMs (${ms} ms) has passed, so ${who} cuts ${describeLost([lost])}`)
     },
   })
-  const participant = withHandlers(server, closer, handlers)
-  const remove = drain.add(participant)
-  return { server, close: () => void participant.finish().then(remove) }
-}
-
-function withHandlers(server: Server, closer: ServerCloser, handlers: RunningHandlers): Participant {
-  return {
-    begin(graceMs) {
-      closer.begin()
-      handlers.forgetOld(graceMs)
-    },
-    finish: () => closer.finish().then(() => handlers.whenEnded(server)),
+  const participant: Participant = {
+    begin: () => closer.begin(),
+    finish: () => closer.finish().then(() => handlers.whenEnded()),
     cut: () => ({ handlers: handlers.cut(), ...closer.cut() }),
-    whenAnswered(graceMs) {
-      handlers.forgetOld(graceMs)
-      return Promise.all([closer.whenAnswered(), handlers.whenEnded(server)])
-    },
+    whenAnswered: () => Promise.all([closer.whenAnswered(), handlers.whenEnded()]),
   }
+  const remove = lifecycle.drain.add(participant)
+  return { server, close: () => void participant.finish().then(remove) }
 }

@@ -2,10 +2,12 @@ import type { Clock } from '../time/clock.ts'
 import { setDeadline } from '../time/deadline.ts'
 
 const MORE_TIME = 'Raise graceMs if the work needs more time'
+/** Such a handler looks like a slow one, so the log names both causes. */
+export const NO_AWAIT = 'A handler must not await shutdown(), close() or serve(), since a stop waits for it'
 
 /** For each kind of work: the name of one, the name of several, and what to do. */
 const KINDS = {
-  requests: ['open request', 'open requests', MORE_TIME],
+  requests: ['open request', 'open requests', MORE_TIME, NO_AWAIT],
   unread: ['response that is still being sent', 'responses that are still being sent', MORE_TIME],
   streams: ['streaming response', 'streaming responses', 'End streams when registry.stopping aborts'],
   upgrades: [
@@ -14,7 +16,7 @@ const KINDS = {
     'Close WebSockets when registry.stopping aborts, as guardSocket(socket, { until: registry.stopping }) does',
   ],
   connections: ['TCP connection', 'TCP connections', 'End TCP connections when registry.stopping aborts'],
-  handlers: ['running handler', 'running handlers', MORE_TIME],
+  handlers: ['running handler', 'running handlers', MORE_TIME, NO_AWAIT],
   grpcServers: ['gRPC server, with any open calls', 'gRPC servers, with any open calls', MORE_TIME],
   proxied: ['request through the proxy', 'requests through the proxy', MORE_TIME],
   tunnels: ['WebSocket through the proxy', 'WebSockets through the proxy', 'Let their clients reconnect'],
@@ -31,13 +33,13 @@ export interface Participant {
   /** For a last one: how long before the deadline it must stop taking work, so that this work can end. */
   needsMs?(): number
   /** The drain has begun, but new work still comes. */
-  begin?(graceMs: number): void
+  begin?(): void
   /** Takes no new work, and resolves when it has none left. */
   finish(): Promise<unknown>
   /** Ends what is left after `finish`. */
   cut(): Lost
   /** For a registry that closes without a drain: resolves when the requests of this moment have ended. */
-  whenAnswered?(graceMs: number): Promise<unknown>
+  whenAnswered?(): Promise<unknown>
 }
 
 /** Stops one participant outside of a drain. Calls `onCut` if `graceMs` was too short. */
@@ -58,10 +60,12 @@ export async function finishWithin(
 
 /** How much was cut, of which kinds, and what to do. Undefined if nothing was. */
 export function describeLost(all: readonly Lost[]): string | undefined {
-  const found = Object.entries(KINDS).flatMap(([kind, [one, several, cure]]) => {
+  const found = Object.entries(KINDS).flatMap(([kind, [one, several, ...cures]]) => {
     const count = all.reduce((sum, lost) => sum + (lost[kind as keyof Lost] ?? 0), 0)
-    return count === 0 ? [] : { what: `${count} ${count === 1 ? one : several}`, cure }
+    return count === 0 ? [] : { what: `${count} ${count === 1 ? one : several}`, cures }
   })
   if (found.length === 0) return undefined
-  return [found.map(({ what }) => what).join(', '), ...new Set(found.map(({ cure }) => cure))].join('. ')
+  return [found.map(({ what }) => what).join(', '), ...new Set(found.flatMap(({ cures }) => cures))].join(
+    '. ',
+  )
 }

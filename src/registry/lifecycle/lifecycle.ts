@@ -11,7 +11,6 @@ import type { Drain } from '../registration/drain.ts'
 import type { Registrations } from '../registration/registrations.ts'
 import { CleanUps, type CleanUp } from './clean-ups.ts'
 import type { Dependents } from './dependents.ts'
-import { RunningHandlers } from './running-handlers.ts'
 
 /**
  * A registry passes these states in order. `close` skips `draining`.
@@ -50,7 +49,6 @@ export interface LifecycleParts {
 export class Lifecycle {
   readonly drain: Drain
   readonly cleanUps: CleanUps
-  readonly handlers: RunningHandlers
   readonly #parts: LifecycleParts
   #state: LifecycleState = 'open'
   #isShutDown = false
@@ -65,7 +63,6 @@ export class Lifecycle {
   constructor(parts: LifecycleParts) {
     this.#parts = parts
     this.drain = parts.drain
-    this.handlers = new RunningHandlers(parts.clock)
     this.cleanUps = new CleanUps((error) => parts.log.cleanUpFailed(error))
   }
 
@@ -150,10 +147,7 @@ export class Lifecycle {
   close(): Promise<void> {
     this.#endCalls()
     this.#leave(new RollcallError('ROLLCALL_CLOSED'))
-    const left = this.#left.promise
-    if (this.#isShutDown || this.cleanUps.areFinished) return left
-    // `after` waits for the open responses, so a handler that has yet to answer cannot wait for it.
-    return this.handlers.excuseWaiter(this.untilStopped(), left)
+    return this.#isShutDown || this.cleanUps.areFinished ? this.#left.promise : this.untilStopped()
   }
 
   /** The tracker has closed. Unless this class has asked for that, it is the same as `close`. */

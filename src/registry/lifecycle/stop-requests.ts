@@ -48,11 +48,8 @@ export class StopRequests {
     const { signals, after, ...drain } = checkShutdown(options)
     const lifecycle = this.#lifecycle
     const cleanUp = lifecycle.addCleanUp(after, this.#timesOf(drain).graceMs)
-    if (signals === undefined) {
-      this.#join(drain)
-      return lifecycle.handlers.excuseWaiter(lifecycle.untilStopped(cleanUp))
-    }
-    if (!lifecycle.isClosed) {
+    if (signals === undefined) this.#join(drain)
+    else if (!lifecycle.isClosed) {
       if (!getsSignals) warnOfWorker(signals)
       this.#listen(new StopListener(signals), drain, cleanUp)
     }

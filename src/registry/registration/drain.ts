@@ -75,7 +75,7 @@ export class Drain {
   /** One that comes late joins the present phase. Returns a function that removes it. */
   add(participant: Participant): () => void {
     this.#participants.set(participant, 'waiting')
-    if (this.#phase !== 'open') participant.begin?.(this.shortest('graceMs'))
+    if (this.#phase !== 'open') participant.begin?.()
     this.#advance()
     return () => {
       this.#participants.delete(participant)
@@ -141,7 +141,7 @@ export class Drain {
   begin(hasUnseenCalls: boolean): void {
     this.#phase = 'settling'
     this.#hasUnseenCalls = hasUnseenCalls
-    for (const participant of this.#participants.keys()) participant.begin?.(this.shortest('graceMs'))
+    for (const participant of this.#participants.keys()) participant.begin?.()
   }
 
   /** For a process without services, which nobody calls. It does nothing while the process still has a server. */
@@ -171,7 +171,7 @@ export class Drain {
 
   /** For after `end`: waits for the requests that are still open, unless they have had their `graceMs` already. */
   async untilAnswered(graceMs: number): Promise<void> {
-    const open = [...this.#participants.keys()].flatMap((each) => each.whenAnswered?.(graceMs) ?? [])
+    const open = [...this.#participants.keys()].flatMap((each) => each.whenAnswered?.() ?? [])
     if (open.length > 0 && !this.#hasExpired) await waitAtMost(this.#clock, graceMs, Promise.all(open))
   }
 

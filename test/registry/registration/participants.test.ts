@@ -27,14 +27,13 @@ function setUp() {
   return { clock, drain, events, note, sleep, drainCut, add, begin }
 }
 
-test('each participant hears of the drain once, with the shortest graceMs', () => {
-  const { drain, add, begin } = setUp()
+test('each participant hears of the drain once', () => {
+  const { add, begin } = setUp()
   const [early, late] = [vi.fn(), vi.fn()]
   add('early', 0, { begin: early })
-  drain.limit({ graceMs: 4_000, settleMs: 2_000 })
   begin()
   add('late', 0, { begin: late })
-  expect([early.mock.calls, late.mock.calls]).toEqual([[[4_000]], [[4_000]]])
+  expect([early.mock.calls, late.mock.calls]).toEqual([[[]], [[]]])
 })
 
 test('a participant that is removed is not waited for', async () => {

@@ -219,71 +219,52 @@ describe('a handler of serve', () => {
       (response) => response.write('a'),
     ],
     ['an upload', 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\na', ignore],
-  ])('whose caller left in the middle of %s does not hold up the stop', async (_, head, begin) => {
-    const offered = await offer((_, response) => (begin(response), never))
-    await leave(offered, head)
-    await offered.registry.shutdown(QUICK)
-    expect(offered.warnings).toEqual([])
-  })
-
-  test('whose caller left over graceMs ago does not hold up the stop', async () => {
-    const offered = await offer(() => never)
-    await leave(offered)
-    const leftAt = performance.now()
-    await expect.poll(() => performance.now() - leftAt, { timeout: 5_000 }).toBeGreaterThan(1_000)
-    await offered.registry.shutdown({ settleMs: 0, graceMs: 1_000 })
-    expect(offered.warnings).toEqual([])
-  })
-
-  test('that answered over graceMs ago is still work', async () => {
+  ])('whose caller left in the middle of %s is still work', async (_, head, begin) => {
     const work = Promise.withResolvers()
     onTestFinished(() => work.resolve())
-    const { registry, port, warnings } = await offer((_, response) => (response.end(), work.promise))
-    await text(await ask(port))
-    const answeredAt = performance.now()
-    await expect.poll(() => performance.now() - answeredAt).toBeGreaterThan(300)
-    await registry.shutdown({ settleMs: 0, graceMs: 200 })
-    expect(warnings).toEqual([expect.stringContaining('cuts 1 running handler')])
+    const offered = await offer((_, response) => (begin(response), work.promise))
+    await leave(offered, head)
+    await offered.registry.shutdown({ settleMs: 0, graceMs: 200 })
+    expect(offered.warnings).toEqual([expect.stringMatching(/cuts \d running handler/)])
   })
-
-  const nested = async (depth: number, stop): Promise<void> => {
-    await (depth === 0 ? stop() : nested(depth - 1, stop))
-  }
 
   test.each([
-    ['at once', (stop) => stop()],
-    ['after another wait', (stop) => new Promise(setImmediate).then(stop)],
-    ['from a timer', (stop) => new Promise((resolve) => setImmediate(() => resolve(stop())))],
-    ['beside other work', (stop) => Promise.all([stop(), new Promise(setImmediate)])],
-    ['below 50 other functions', (stop) => nested(50, stop)],
-    ['only later', (stop, stopped = stop()) => sleep(100).then(() => stopped)],
-  ])('that awaits the stop %s does not hold it up, but the others do', async (_, wait) => {
-    const [work, stopped] = [Promise.withResolvers(), Promise.withResolvers()]
-    const settings = () => [Error.stackTraceLimit, Reflect.get(Error, 'prepareStackTrace') as unknown]
-    const before = settings()
-    const { registry, port, server } = await offer(async ({ url }, response) => {
-      response.end()
-      await (url === '/stop' ? wait(() => registry.shutdown(QUICK)) : work.promise)
-      if (url === '/stop') stopped.resolve()
-    })
-    await text(await ask(port))
-    const { swept } = await untilSwept(port)
-    await Promise.all([swept, once(server, 'close'), ask(port, '/stop').then(text)])
-    await new Promise(setImmediate)
-    expect([registry.closed, settings()]).toEqual([false, before])
-    work.resolve()
-    await stopped.promise
+    ['answered', (response) => response.end()],
+    ['lost its caller', ignore],
+  ])('that %s over graceMs ago is still work', async (_, begin) => {
+    const work = Promise.withResolvers()
+    onTestFinished(() => work.resolve())
+    const offered = await offer((_, response) => (begin(response), work.promise))
+    await leave(offered)
+    const leftAt = performance.now()
+    await expect.poll(() => performance.now() - leftAt).toBeGreaterThan(300)
+    await offered.registry.shutdown({ settleMs: 0, graceMs: 200 })
+    expect(offered.warnings).toEqual([expect.stringContaining('cuts 1 running handler')])
   })
 
-  test('that awaits another serve during the stop does not hold it up', async () => {
-    const ready = Promise.withResolvers<boolean>()
-    const { registry, port, warnings } = await offer(async (_, response) => {
-      response.end()
-      void registry.shutdown(QUICK)
-      ready.resolve((await serve(registry, { ...BILLING, name: 'Mail' }, ignore)).ready)
+  describe.each(['before', 'after'])('that awaits the stop %s its response', (when) => {
+    test.each([
+      ['shutdown()', (registry) => registry.shutdown({ settleMs: 0, graceMs: 300 })],
+      [
+        'serve()',
+        (registry) => {
+          void registry.shutdown({ settleMs: 0, graceMs: 300 })
+          return serve(registry, { ...BILLING, name: 'Mail' }, ignore)
+        },
+      ],
+    ])('in %s goes on after graceMs and after, and the log says why', async (_, stop) => {
+      const [after, seen] = [vi.fn(), Promise.withResolvers<number>()]
+      const { registry, port, warnings } = await offer(async (_, response) => {
+        if (when === 'after') response.end()
+        await stop(registry)
+        seen.resolve(after.mock.calls.length)
+        response.end()
+      })
+      void registry.shutdown({ signals: ['SIGUSR2'], graceMs: 300, after })
+      void ask(port).then(text).catch(ignore)
+      expect(await seen.promise).toBe(1)
+      expect(warnings).toEqual([expect.stringMatching(/300 ms.*A handler must not await shutdown/)])
     })
-    await text(await ask(port))
-    expect([await ready.promise, warnings]).toEqual([false, []])
   })
 
   test('that begins the stop without awaiting it is work like any other', async () => {
@@ -307,23 +288,6 @@ describe('a handler of serve', () => {
     server.on('request', (_, response) => counts.push(response.end().listenerCount('close')))
     for (const path of ['/', '/async']) await text(await ask(port, path))
     expect(counts).toEqual([1, 1])
-  })
-
-  test.each([
-    ['before', 0],
-    ['after', 1],
-  ])('that awaits close() %s its response does not wait for itself', async (when, afterCount) => {
-    const [after, seen] = [vi.fn(), Promise.withResolvers<number>()]
-    const { registry, port, warnings } = await offer(async (_, response) => {
-      if (when === 'after') response.end()
-      await registry.close()
-      seen.resolve(after.mock.calls.length)
-      response.end()
-    })
-    const stopped = registry.shutdown({ ...QUICK, signals: ['SIGUSR2'], after })
-    await text(await ask(port))
-    await stopped
-    expect([await seen.promise, warnings]).toEqual([afterCount, []])
   })
 })
 
