@@ -1,6 +1,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
-import { isLoopback } from '../../base/this-host.ts'
+import { CLIENT_HEADERS, clientsIn } from '../../base/forwarded.ts'
+import { interfaceAddresses, isLoopback } from '../../base/this-host.ts'
 import type { ResolvedHttpOptions } from '../options.ts'
 import { HttpError } from '../responses/problem.ts'
 
@@ -31,7 +32,7 @@ export class Auth {
       if (this.#allowAnyone || isOnLoopback(request)) return
       if (given === undefined)
         throw forbidden(
-          'Reads beyond loopback need a token: set the option readToken, or allowAnyone to let everyone read',
+          'Reads beyond loopback need a token, also through a proxy: set the option readToken, or allowAnyone to let everyone read',
         )
     }
     if (access === 'write' && this.#write === undefined)
@@ -51,9 +52,18 @@ export class Auth {
   }
 }
 
-/** A connection to a Unix socket has no address, and comes from this machine too. */
-const isOnLoopback = ({ socket: { localAddress } }: IncomingMessage): boolean =>
-  localAddress === undefined || isLoopback(localAddress)
+/** Whether a request has arrived on loopback, and no proxy says that it comes from another host. */
+function isOnLoopback({ socket: { localAddress }, headers }: IncomingMessage): boolean {
+  // A connection to a Unix socket has no address, and comes from this machine too.
+  if (localAddress !== undefined && !isLoopback(localAddress)) return false
+  const clients = CLIENT_HEADERS.flatMap((name) => clientsIn(headers, name)).filter(
+    (each) => !isLoopback(each),
+  )
+  if (clients.length === 0) return true
+  // When Envoy polls its feed over loopback, it puts another address of its machine into X-Forwarded-For.
+  const own = interfaceAddresses()
+  return clients.every((client) => own.includes(client))
+}
 
 const forbidden = (detail: string): HttpError => new HttpError('ROLLCALL_HTTP_FORBIDDEN', 403, detail)
 

@@ -1,6 +1,7 @@
 import crypto, { createHash } from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
-import { describe, expect, test, vi } from 'vitest'
+import os from 'node:os'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { HttpOptions } from '../../../src/http/index.ts'
 import { bearer, codeIn, withHandler } from '../handler-fixture.ts'
 
@@ -77,6 +78,53 @@ describe.each(['10.0.0.7', '::ffff:10.0.0.7', 'fd00::7'])('a request that arrive
 
   test.each(['/healthz', '/readyz'])('can always probe %s', async (path) => {
     expect(await outcome(`GET ${path}`, {}, {}, to)).toBe(200)
+  })
+})
+
+describe.each([
+  { 'x-forwarded-for': '203.0.113.9' },
+  { 'x-forwarded-for': '127.0.0.1, 203.0.113.9' },
+  { 'x-forwarded-for': '203.0.113.9:4711,127.0.0.1' },
+  { 'x-forwarded-for': '127.0.0.1', forwarded: 'for=203.0.113.9' },
+  { 'x-real-ip': '203.0.113.9' },
+  { forwarded: 'proto=https;For="[2001:db8::9]:4711"' },
+  { forwarded: 'for=127.0.0.1;host=", for=203.0.113.9' },
+  { forwarded: 'for=unknown' },
+  { forwarded: 'for=_hidden' },
+])('a request on loopback with %j', (headers) => {
+  test('reads only with a token or allowAnyone, and can probe', async () => {
+    const token = 'write-me'
+    expect(await outcome('GET /v1/nodes', {}, headers)).toEqual(FORBIDDEN)
+    expect(await outcome('GET /v1/nodes', { token }, { ...headers, ...bearer(token) })).toBe(200)
+    expect(await outcome('GET /v1/nodes', { allowAnyone: true }, headers)).toBe(200)
+    for (const path of ['/healthz', '/readyz']) expect(await outcome(`GET ${path}`, {}, headers)).toBe(200)
+  })
+})
+
+test.each([
+  { 'x-forwarded-for': '127.0.0.1, ::1' },
+  { 'x-forwarded-for': '' },
+  { forwarded: 'for="[::1]:4711";host="shop.example";by=203.0.113.9, for=127.0.0.1:80' },
+])('a read on loopback with %j needs no token', async (headers) => {
+  expect(await outcome('GET /v1/nodes', {}, headers)).toBe(200)
+})
+
+test('Envoy can poll its feed, although it names an address of this machine', async () => {
+  const eth0 = [{ address: '198.51.100.5' }, { address: '2001:db8::5' }]
+  const spy = vi.spyOn(os, 'networkInterfaces').mockReturnValue({ eth0 } as never)
+  syncBuiltinESMExports()
+  onTestFinished(() => {
+    spy.mockRestore()
+    syncBuiltinESMExports()
+  })
+  await withHandler(async ({ send }) => {
+    const statusFor = async (client: string): Promise<number> => {
+      const request = { headers: { 'x-forwarded-for': client }, body: { resource_names: ['S'] } }
+      return (await send('POST /v3/discovery:endpoints', request)).status
+    }
+    for (const own of ['198.51.100.5', '::ffff:198.51.100.5', '2001:DB8::5'])
+      expect(await statusFor(own)).toBe(200)
+    expect(await statusFor('198.51.100.6, 198.51.100.5')).toBe(403)
   })
 })
 
