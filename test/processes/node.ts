@@ -66,6 +66,7 @@ export async function openNode(setup: Setup, tap: (transport: Transport) => Tran
       ? Object.assign(await libp2pTransport(network), { allows: () => true })
       : await fromLibp2p(await createUserNode({ ...network, refuses: strangersTo(allow) }), {
           ...mesh,
+          allowAnyone: true,
           join,
         })
   return { registry: await createRegistry({ ...options, transport: tap(transport) }), transport }

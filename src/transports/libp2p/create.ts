@@ -1,7 +1,7 @@
 import { kindOf } from '../../base/this-host.ts'
 import type { AccessOptions, Transport } from '../../tracker/ports.ts'
 import { resolveListenAddress } from './addresses.ts'
-import { refuseOpenNode } from './open-node.ts'
+import { refuseOpenBorrowedNode, refuseOpenNode } from './open-node.ts'
 import { topicOf } from './protocols.ts'
 import {
   checkStateFile,
@@ -47,7 +47,7 @@ class DefaultTransport extends Libp2pTransport implements ReloadableTransport {
 
 /**
  * Creates the default transport. It builds its own libp2p node: TCP, encrypted and authenticated, with signed gossip.
- * Beyond loopback, it needs `secret`, `allow` or `allowAnyone`.
+ * To listen or advertise beyond loopback, it needs `secret`, `allow` or `allowAnyone`.
  *
  * Rejects with `ROLLCALL_INVALID_OPTION`, `ROLLCALL_INVALID_ADDRESS`, `ROLLCALL_IDENTITY_FILE` or `ROLLCALL_START_FAILED`.
  *
@@ -61,7 +61,7 @@ export async function libp2pTransport(options: Libp2pTransportOptions = {}): Pro
   const mesh = resolveMeshOptions(options)
   const resolved = resolveNodeOptions(options)
   const nodeOptions = { ...resolved, listen: await Promise.all(resolved.listen.map(resolveListenAddress)) }
-  refuseOpenNode(nodeOptions.listen, options)
+  refuseOpenNode(nodeOptions.listen, mesh, options)
   await checkStateFile(mesh, nodeOptions.identityFile)
   refuseFrozenIntrinsics()
   // Imported here, so that users of `fromLibp2p` never load this module.
@@ -71,7 +71,7 @@ export async function libp2pTransport(options: Libp2pTransportOptions = {}): Pro
 
 /**
  * Creates a transport on a node that you created, of libp2p 3 with @libp2p/gossipsub 17. If the node is not started, the
- * transport starts it and later stops it.
+ * transport starts it and later stops it. Beyond loopback, the node needs a `connectionProtector`, or the option `allowAnyone`.
  *
  * You also choose the settings of the node. With more than ten nodes on one host, gossipsub needs at least
  * `scoreParams: { IPColocationFactorWeight: 0 }`. Otherwise it drops all messages without an error. The event `problem`
@@ -89,6 +89,7 @@ export async function libp2pTransport(options: Libp2pTransportOptions = {}): Pro
 export async function fromLibp2p(node: Libp2pNode, options: FromLibp2pOptions = {}): Promise<Transport> {
   const mesh = resolveMeshOptions(options)
   const stack = checkStack(node, options.pubsub ?? 'pubsub')
+  refuseOpenBorrowedNode(stack.node, mesh, options)
   checkAllowedTopics(stack.pubsub, topicOf(mesh.cluster))
   warnOfMissingFields(stack.pubsub)
   await checkStateFile(mesh)

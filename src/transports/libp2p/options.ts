@@ -45,12 +45,16 @@ export interface MeshOptions {
    */
   readonly join?: string | JoinFunction | readonly (string | JoinFunction)[]
   /**
-   * By default, a new node is not ready while more nodes at the addresses of `join` refuse its cluster name or secret than
-   * accept it. With this option a tie is not enough either, and the node waits for seeds that are slow to answer. Default: false.
+   * If any node at the addresses of `join` refuses this one, keeps it unready until more of them accept it than refuse it.
+   *
+   * A node refuses another whose cluster name or secret differs. Without this option, a tie is enough to become ready, and
+   * a seed that is slow to answer is not awaited. Default: false.
    */
   readonly requireSeedMajority?: boolean
   /**
    * Addresses that other nodes dial, in place of the listening addresses. Needed behind NAT or a published port.
+   *
+   * An address beyond loopback needs `secret`, `allow` or `allowAnyone`. So does every name but `localhost`.
    *
    * With a range of ports in `listen`, give the same range here: the node advertises the port that it took.
    */
@@ -146,7 +150,7 @@ export interface Libp2pTransportOptions extends MeshOptions, AccessOptions {
    * an allowed node tells of them. An empty list allows none. Default: all nodes.
    */
   readonly allow?: readonly string[]
-  /** Lets this node listen beyond loopback without `secret` or `allow`, so that everyone who reaches it can join. Default: false. */
+  /** Lets this node listen or advertise beyond loopback without `secret` or `allow`, so that everyone who reaches it can join. Default: false. */
   readonly allowAnyone?: boolean
   /**
    * Most open connections of one address that have not proved their identity yet. Above it, the oldest is closed. All
@@ -171,6 +175,11 @@ export interface Libp2pNode {
 export interface FromLibp2pOptions extends MeshOptions {
   /** Name of the gossipsub service in `node.services`. Default: 'pubsub'. */
   readonly pubsub?: string
+  /**
+   * Lets the node listen or advertise beyond loopback without a `connectionProtector`. Then everyone who reaches it can join,
+   * unless its `connectionGater` refuses them. Default: false.
+   */
+  readonly allowAnyone?: boolean
 }
 
 export const MESH_DEFAULTS = {

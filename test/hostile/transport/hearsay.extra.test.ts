@@ -62,7 +62,7 @@ test.each([0, 50])(
 )
 
 test('a node on a network does not dial loopback addresses that other nodes tell it', async () => {
-  expect((await countDials({ advertise: '10.0.0.1:7400' })).dials).toBe(0)
+  expect((await countDials({ advertise: '10.0.0.1:7400', allowAnyone: true })).dials).toBe(0)
 })
 
 test.each([

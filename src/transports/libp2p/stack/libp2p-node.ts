@@ -45,7 +45,13 @@ export interface NodeLike extends Libp2pNode {
   /** Exists in the class of libp2p, but not in its type. */
   readonly components?: {
     readonly privateKey?: PrivateKeyLike
-    readonly addressManager?: { readonly _updatePeerStoreAddresses?: { readonly stop?: () => void } }
+    readonly connectionProtector?: object
+    readonly addressManager?: {
+      readonly _updatePeerStoreAddresses?: { readonly stop?: () => void }
+      getListenAddrs?(): readonly { toString(): string }[]
+      getAnnounceAddrs?(): readonly { toString(): string }[]
+      getAppendAnnounceAddrs?(): readonly { toString(): string }[]
+    }
     /** Returns the listening addresses, also when the node announces others. */
     readonly transportManager?: { getAddrs?(): readonly { toString(): string }[] }
   }

@@ -147,7 +147,7 @@ describe('addresses', () => {
     expect(transport.addresses().length).toBeGreaterThan(0)
     for (const address of transport.addresses()) expect(address).not.toMatch(/0\.0\.0\.0|\/tcp\/0$|p2p/)
     await transport.stop()
-    const advertised = await libp2pTransport({ advertise: 'node-1.example:7400' })
+    const advertised = await libp2pTransport({ advertise: 'node-1.example:7400', allowAnyone: true })
     expect(advertised.addresses()).toEqual(['/dns/node-1.example/tcp/7400'])
   })
 })

@@ -300,7 +300,7 @@ describe('an address of this node in join is ignored', () => {
   test('the address where it listens, and the one that it advertises', async () => {
     const [own, dead] = [await freeAddress(), await freeAddress()]
     const advertise = 'node-1.invalid:7400'
-    const node = await start({ listen: own, advertise, join: [own, advertise, dead] })
+    const node = await start({ listen: own, advertise, allowAnyone: true, join: [own, advertise, dead] })
     await expectIgnored(node, dead)
     expectNoOwnDial(node)
   })
@@ -352,7 +352,7 @@ describe('a node that listens only on loopback', () => {
   })
 
   test.each([
-    ['it advertises another address', { advertise: '192.0.2.2:7400', join: FOREIGN }],
+    ['it advertises another address', { advertise: '192.0.2.2:7400', allowAnyone: true, join: FOREIGN }],
     ['it listens on all interfaces', { listen: '0.0.0.0:0', join: FOREIGN }],
     ['all seeds are on this host', { join: ['127.0.0.1:1', 'localhost:1'] }],
   ])('reports nothing if %s', async (_name, options) => {

@@ -10,6 +10,20 @@ export const privateKeyOf = (node: NodeLike): PrivateKeyLike | undefined => node
 export const listenAddressesOf = (node: NodeLike): readonly { toString(): string }[] =>
   node.components?.transportManager?.getAddrs?.() ?? []
 
+/** The addresses in the options of the node: where it will listen, and what it will announce. Known before its start. */
+export function configuredAddressesOf({ components }: NodeLike): readonly { toString(): string }[] {
+  const manager = components?.addressManager
+  const lists = [
+    manager?.getListenAddrs?.(),
+    manager?.getAnnounceAddrs?.(),
+    manager?.getAppendAnnounceAddrs?.(),
+  ]
+  return lists.flatMap((list) => list ?? [])
+}
+
+/** Whether the node has the option `connectionProtector`. */
+export const hasProtector = (node: NodeLike): boolean => node.components?.connectionProtector !== undefined
+
 /** Closing the listener makes libp2p schedule an address update, which would keep the process alive for a second. */
 export function cancelAddressUpdate(node: NodeLike): void {
   node.components?.addressManager?._updatePeerStoreAddresses?.stop?.()
