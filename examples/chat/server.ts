@@ -34,7 +34,7 @@ const stdin = { contents: "export * from 'rollcall/presence/browser'", resolveDi
 const [script] = (await build({ stdin, bundle: true, format: 'esm', write: false })).outputFiles
 
 const registry = await startRegistry({ flush: 'eager' })
-const presence = createPresence<{ [ROOM]: { server: string } }>(registry, { graceMs: 5_000 })
+const presence = createPresence<{ [ROOM]: { server: string } }>(registry)
 const pubsub = createPubSub<{ [topic: string]: Line }>(registry)
 pubsub.on('gap', () =>
   pubsub.publish(ROOM, { text: 'Some messages may be missing' }, { to: registry.tracker.id }),
@@ -76,9 +76,9 @@ new WebSocketServer({ server, maxPayload: 2_048 }).on('connection', (socket, { u
   }
   try {
     presence.set(socket, ROOM, user, { server: registry.tracker.name })
-    presence.subscribe(ROOM, send, { until: socket, grace: true })
-    pubsub.subscribe(ROOM, send, { until: socket })
-    pubsub.subscribe(`user:${user}`, send, { until: socket })
+    presence.subscribe(ROOM, send, { grace: true })
+    pubsub.subscribe(ROOM, send)
+    pubsub.subscribe(`user:${user}`, send)
   } catch (error) {
     console.error(String(error)) // a limit of this server
     socket.close(TRY_AGAIN)

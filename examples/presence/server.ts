@@ -16,7 +16,7 @@ const USERS = 'users'
 
 const [name = 'chat', port = '0', ...join] = process.argv.slice(2)
 const tracker = await createTracker({ name, join, flush: 'eager' })
-const presence = createPresence(tracker, { graceMs: 3_000 })
+const presence = createPresence(tracker)
 presence.on('online', ({ topic, key }) => {
   if (topic === ROOM) console.log(`${name}: ${key} is online`)
 })
@@ -52,7 +52,7 @@ sockets.on('connection', (socket, { url = '' }) => {
   }
   orClose(socket, () => {
     setStatus(query.get('away') === 'true')
-    const options = { until: socket, grace: true }
+    const options = { grace: true }
     presence.subscribe(ROOM, send, options)
     presence.subscribeCount(ROOM, send, options)
     const { setKeys } = presence.subscribe(USERS, send, { ...options, keys: [] })

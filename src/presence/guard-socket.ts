@@ -3,6 +3,7 @@ import { setDeadline } from '../base/time/deadline.ts'
 import { backgroundClock } from '../base/time/system.ts'
 import { argumentError, checkOption, checkOptions, hasMethods } from '../base/validation.ts'
 import { follow } from '../tracker/monitors/follow.ts'
+import { endingWith } from '../tracker/monitors/listeners.ts'
 import { monitorOf } from '../tracker/monitors/monitor-of.ts'
 import { LoadTime, LONG_BYTES } from './load-time.ts'
 import { checkDuration } from './options.ts'
@@ -45,7 +46,8 @@ const PING_PREFIX = 'rollcall '
 
 /**
  * Ends a socket of `ws` that has an error, answers no ping, or reads too slowly. Call it once for each socket. Returns a
- * listener for `subscribe` and `subscribeCount`, which sends the messages.
+ * listener for `subscribe` and `subscribeCount`, which sends the messages. Each subscription with this listener ends with
+ * the socket, also one of a pubsub. If you wrap the listener in a function of your own, pass the socket as `until`.
  *
  * A client can answer a ping only after it has loaded the messages before it. So for a message of more than 64 KiB, it gets 15
  * s more for each 256 KiB, which is enough at 17 kB a second. A shorter `pingPeriodMs` does not shorten this time. For still
@@ -123,10 +125,10 @@ export function guardSocket(
   socket.on('error', () => socket.terminate())
   if (until !== undefined) closeAt(until, socket)
   showLife()
-  return ({ json }) => {
+  return endingWith(socket, ({ json }: { readonly json: string }) => {
     if (socket.bufferedAmount > maxBufferedBytes) socket.terminate()
     else send(json)
-  }
+  })
 }
 
 function closeAt(signal: AbortSignal, socket: GuardedSocket): void {

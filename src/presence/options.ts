@@ -28,13 +28,13 @@ export interface PresenceOptions {
   /** Longest wait for `fetch`, ms. Then its `signal` aborts. Later changes of the topic wait as long. */
   readonly fetchTimeoutMs?: number | undefined
   /**
-   * Time from the last leave of a key to the event `offline`, ms. About 5,000 is usual, which is longer than a
-   * reconnect. Give all nodes the same value.
+   * Time from the last leave of a key to the event `offline`, ms. The default is longer than the reload of a
+   * page. With 0, `offline` comes at once. Give all nodes the same value.
    */
   readonly graceMs?: number | undefined
 }
 
-export const PRESENCE_DEFAULTS = { fetchTimeoutMs: 5_000, graceMs: 0 } as const satisfies PresenceOptions
+export const PRESENCE_DEFAULTS = { fetchTimeoutMs: 5_000, graceMs: 5_000 } as const satisfies PresenceOptions
 
 export interface ResolvedPresenceOptions {
   readonly show: PresenceShow | undefined

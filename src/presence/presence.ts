@@ -6,6 +6,7 @@ import { RollcallError } from '../base/errors.ts'
 import { Emitter, EventQueue } from '../base/emitter.ts'
 import type { Clock } from '../base/time/clock.ts'
 import { localNodeOf } from '../tracker/local-node.ts'
+import { monitorsOfSubscription } from '../tracker/monitors/listeners.ts'
 import { monitorOf } from '../tracker/monitors/monitor-of.ts'
 import type { MetaUpdate, Tracker } from '../tracker/tracker.ts'
 import type { AnyTopics, MetaOf } from '../tracker/types.ts'
@@ -33,7 +34,10 @@ import type {
 } from './types.ts'
 
 export interface SubscribeOptions {
-  /** The subscription ends with this: a socket, a monitor, an `AbortSignal`, or whatever else `Monitor.of` follows. */
+  /**
+   * The subscription ends with this: a socket, a monitor, an `AbortSignal`, or whatever else `Monitor.of` follows. With the
+   * listener of `guardSocket`, it also ends with that socket.
+   */
   readonly until?: object | undefined
   /** Follows only these keys. Default: the whole topic. */
   readonly keys?: Iterable<PresenceKey> | undefined
@@ -371,7 +375,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     return grace ? this.#state.graceSubscriptions : this.#state.subscriptions
   }
 
-  /** Undefined if `until` has ended. */
+  /** Undefined if `until` or the socket of the listener has ended. */
   #subscriber<Message>(
     topic: string,
     listener: Listener<Message>,
@@ -381,8 +385,8 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     if (typeof (listener as unknown) !== 'function') {
       throw argumentError('The listener', listener, 'must be a function')
     }
-    const until = options.until === undefined ? undefined : monitorOf(options.until)
-    if (until?.closed === true) return undefined
+    const until = monitorsOfSubscription(listener, options.until)
+    if (until.some(({ closed }) => closed)) return undefined
     this.#checkOpen()
     return { topic, listener, until }
   }
@@ -425,7 +429,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
  * Throws `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_INVALID_OPTION` and `ROLLCALL_CLOSED`.
  *
  * @example
- * const presence = createPresence(await createTracker({ join: '10.0.0.1:7400' }), { graceMs: 5_000 })
+ * const presence = createPresence(await createTracker({ join: '10.0.0.1:7400' }))
  */
 export function createPresence<Topics = AnyTopics>(
   node: Tracker<Topics> | { readonly tracker: Tracker<Topics> },

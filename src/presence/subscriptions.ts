@@ -5,7 +5,7 @@ import { guarded } from '../base/owned-callbacks.ts'
 import type { Entry } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import { canWrite } from '../tracker/monitors/follow.ts'
-import { monitorState, type Monitor } from '../tracker/monitors/monitor.ts'
+import type { MonitorState } from '../tracker/monitors/monitor-state.ts'
 import type { Clock } from '../base/time/clock.ts'
 import type { Diff } from '../tracker/types.ts'
 import { keysOf } from './arguments.ts'
@@ -27,7 +27,8 @@ interface Feed<Message> {
 export interface Subscriber<Message> {
   readonly topic: string
   readonly listener: Listener<Message>
-  readonly until: Monitor | undefined
+  /** The subscription ends with the first of these. */
+  readonly until: readonly MonitorState[]
 }
 
 /** The feeds of all topics that have subscribers. Each `add…` returns a function that ends the subscription. */
@@ -106,21 +107,21 @@ export class Subscriptions {
     feed: Feed<Message>,
     { topic, listener, until }: Subscriber<Message>,
   ): { readonly send: Listener<Message>; readonly end: Subscription } {
-    const state = until && monitorState(until)
     const call = guarded(listener, () => end())
     const send = inThisContext((message: Message) => {
-      if (state === undefined || canWrite(state)) call(message)
+      if (until.every(canWrite)) call(message)
       else end()
     })
     const end = (): void => {
       if (!this.#ends.delete(end)) return
-      forgetEnd?.()
+      for (const monitor of until) monitor.untie(dependent)
       feed.remove(send)
       if (!feed.isEmpty) return
       feed.close()
       feeds.delete(topic)
     }
-    const forgetEnd = state?.onClose(end)
+    const dependent = { closed: end }
+    for (const monitor of until) monitor.tie(dependent)
     this.#ends.add(end)
     feeds.set(topic, feed)
     return { send, end: subscription(end) }

@@ -6,7 +6,7 @@ import { argumentError, checkOptions } from '../base/validation.ts'
 import type { NodeId } from '../core/frame.ts'
 import { checkName } from '../tracker/arguments.ts'
 import { localNodeOf, type LocalNode } from '../tracker/local-node.ts'
-import { monitorOf } from '../tracker/monitors/monitor-of.ts'
+import { monitorsOfSubscription } from '../tracker/monitors/listeners.ts'
 import type { PubSubDriver } from '../tracker/pubsub-port.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import type { AnyTopics, MetaOf } from '../tracker/types.ts'
@@ -107,8 +107,8 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
     checkName('topic', topic, WIRE_LIMITS.maxKeyBytes)
     if (typeof (listener as unknown) !== 'function')
       throw argumentError('The listener', listener, 'must be a function')
-    const until = options.until === undefined ? undefined : monitorOf(options.until)
-    if (until?.closed === true) return subscription(() => undefined)
+    const until = monitorsOfSubscription(listener, options.until)
+    if (until.some(({ closed }) => closed)) return subscription(() => undefined)
     this.#checkOpen()
     const { receiver } = this.#member
     if (receiver === undefined || this.#user.options.publishOnly)

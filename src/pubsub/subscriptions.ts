@@ -3,7 +3,7 @@ import { inThisContext } from '../base/context.ts'
 import { guarded } from '../base/owned-callbacks.ts'
 import { throwUncaught } from '../base/uncaught.ts'
 import { canWrite } from '../tracker/monitors/follow.ts'
-import { monitorState, type Monitor } from '../tracker/monitors/monitor.ts'
+import type { MonitorState } from '../tracker/monitors/monitor-state.ts'
 import type { PubSubMessage } from './types.ts'
 
 export type Listener = (message: PubSubMessage) => void
@@ -21,21 +21,21 @@ export class Subscriptions {
   }
 
   /** Returns a function that ends the subscription. `ends` has that function for as long as it lasts. */
-  add(topic: string, listener: Listener, until: Monitor | undefined, ends: Set<() => void>): () => void {
-    const state = until && monitorState(until)
+  add(topic: string, listener: Listener, until: readonly MonitorState[], ends: Set<() => void>): () => void {
     const call = guarded(listener, () => end())
     const send = inThisContext((message: PubSubMessage) => {
-      if (state === undefined || canWrite(state)) call(message)
+      if (until.every(canWrite)) call(message)
       else end()
     })
     const listeners = this.#topics.get(topic) ?? new Map<Listener, number>()
     const end = (): void => {
       if (!ends.delete(end)) return
-      forgetEnd?.()
+      for (const monitor of until) monitor.untie(dependent)
       listeners.delete(send)
       if (listeners.size === 0) this.#topics.delete(topic)
     }
-    const forgetEnd = state?.onClose(end)
+    const dependent = { closed: end }
+    for (const monitor of until) monitor.tie(dependent)
     ends.add(end)
     this.#topics.set(topic, listeners.set(send, this.#serial++))
     return end

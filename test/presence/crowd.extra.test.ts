@@ -64,7 +64,7 @@ test('2,000 users who enter, update and leave within 2 s get at most 50 messages
 test('5,000 users of a killed server are served by two others', () =>
   simulate({ seed: 1, record: [] }, async (net) => {
     const nodes = await cluster(3, { net, flush: 'eager' })
-    const [killed, ...others] = nodes.map(({ tracker }) => createPresence(tracker))
+    const [killed, ...others] = nodes.map(({ tracker }) => createPresence(tracker, { graceMs: 0 }))
     const users = crowdOf(killed, 5_000)
     await net.run(3_000)
     expect(nodes[1].tracker.count(ROOM)).toBe(5_000)

@@ -45,7 +45,7 @@ function setUp(net: SimulatedNetwork) {
   }
   /** Starts the writer on a node, with one user who has the name of the node. */
   function write(node: SimNode, options?: RecordOptions, hasUser = true): Monitor {
-    const presence = createPresence(node.tracker)
+    const presence = createPresence(node.tracker, { graceMs: 0 })
     presence.on('problem', ({ error }) => problems.push(`${node.name} ${error.code}`))
     const query = ({ text, values }: { text: string; values: unknown[] }) =>
       Promise.resolve().then(() => {
@@ -185,7 +185,7 @@ test('a user who comes to the other side of a split stays online, and comparison
     net.partition(nodes.slice(0, 3), nodes.slice(3))
     await net.run(90_000)
     const tab = new Monitor()
-    createPresence(nodes[4].tracker).set(tab, 'room', 'late')
+    createPresence(nodes[4].tracker, { graceMs: 0 }).set(tab, 'room', 'late')
     await net.run(120_000)
     expect(online()).toContain('late')
     expect(database.setOffline).not.toContain('late')
@@ -231,7 +231,7 @@ test('a cluster writes one mark every 5 s, however many servers and events it ha
     for (const node of nodes) write(node)
     await net.run(12_000)
     database.markWrites = 0
-    const presence = createPresence(nodes[1].tracker)
+    const presence = createPresence(nodes[1].tracker, { graceMs: 0 })
     const tab = new Monitor()
     for (let second = 0; second < 60; second++) {
       presence.set(tab, 'room', `user${second}`)

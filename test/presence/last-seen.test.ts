@@ -15,7 +15,7 @@ import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/inde
 /** One server, whose database remembers the last row of each key, and the keys of each write. */
 async function setUp(net: SimulatedNetwork, options?: RecordOptions) {
   const [node] = await cluster(1, { net })
-  const presence = createPresence(node!.tracker)
+  const presence = createPresence(node!.tracker, { graceMs: 0 })
   const rows = new Map<string, Row>()
   const pool = {
     ending: false,

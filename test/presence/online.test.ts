@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { Monitor } from '../../src/index.ts'
 import { createPresence } from '../../src/presence/index.ts'
+import { cluster, simulate } from '../../src/testing/index.ts'
 import { recordKeyEvents, ROOM, SPREAD_MS, withRooms } from './rooms.ts'
 
 const graceMs = 5_000
@@ -69,7 +70,7 @@ test('keys that are older than the presence are online, and services are no keys
   withRooms({}, async ({ net, a, here }) => {
     const tab = new Monitor()
     here.track(tab, ROOM, 'ada')
-    const late = createPresence(a.registry)
+    const late = createPresence(a.registry, { graceMs: 0 })
     const events = recordKeyEvents(late)
     expect(late.online(ROOM)).toEqual(['ada'])
     a.registry.register({ name: 'chat', version: '1.0.0' })
@@ -101,4 +102,25 @@ test('close is the last event, also in the middle of a batch and with a timer ru
     second.close()
     await net.run(2 * graceMs)
     expect(events).toEqual(['offline grace', 'close'])
+  }))
+
+test('by default, a reload causes no event, and a leave counts after 5 s', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [node] = await cluster(1, { net })
+    const presence = createPresence(node.tracker)
+    const events: string[] = []
+    presence.on('online', () => events.push('online')).on('offline', () => events.push('offline'))
+    presence.on('status', ({ online }) => events.push(`status ${online}`))
+    const [first, second] = [new Monitor(), new Monitor()]
+    presence.set(first, ROOM, 'ada')
+    await net.run(2_000)
+    first.close()
+    await net.run(300)
+    presence.set(second, ROOM, 'ada')
+    await net.run(10_000)
+    second.close()
+    await net.run(4_900)
+    expect(events.splice(0)).toEqual(['online', 'status true'])
+    await net.run(200)
+    expect(events).toEqual(['offline', 'status false'])
   }))

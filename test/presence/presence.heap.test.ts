@@ -36,7 +36,7 @@ test('nothing stays of rooms that have become empty', () =>
 test('nothing stays of users whose status has been reported', () =>
   simulate({ seed: 1, record: [] }, async (net) => {
     const [node] = await cluster(1, { net, maxLogWrites: 100 })
-    const presence = createPresence(node.tracker).on('status', () => undefined)
+    const presence = createPresence(node.tracker, { graceMs: 0 }).on('status', () => undefined)
     let users = 0
     const comeAndGo = async () => {
       const tab = new Monitor()

@@ -18,7 +18,7 @@ test.each([0, 1, 2, 3])(
       const nodes = await cluster(5, { net })
       const stored: string[] = []
       // The first node does not listen, and the last has no presence.
-      const presences = nodes.slice(0, 4).map(({ tracker }) => createPresence(tracker))
+      const presences = nodes.slice(0, 4).map(({ tracker }) => createPresence(tracker, { graceMs: 0 }))
       for (const presence of presences.slice(1)) store(presence, stored)
       await net.run(SPREAD_MS)
       using tab = new Monitor()
@@ -28,7 +28,7 @@ test.each([0, 1, 2, 3])(
       nodes[victim]!.crash()
       await net.run(SPREAD_MS)
       await nodes[victim]!.restart()
-      store(createPresence(nodes[victim]!.tracker), stored)
+      store(createPresence(nodes[victim]!.tracker, { graceMs: 0 }), stored)
       await net.run(10_000)
       expect(stored).toEqual([`offline ${victim}`])
     }),

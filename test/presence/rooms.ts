@@ -26,7 +26,13 @@ export const withRooms = (
     await net.until('both have synced', 1_000, () =>
       [a, b].every(({ tracker }) => !internalsOf(tracker).catchingUp.expectsFirstSync),
     )
-    await work({ net, a, b, here: createPresence(a.tracker, options), there: createPresence(b.registry) })
+    await work({
+      net,
+      a,
+      b,
+      here: createPresence(a.tracker, { graceMs: 0, ...options }),
+      there: createPresence(b.registry, { graceMs: 0 }),
+    })
   })
 
 /** Records events as `online ada`. */

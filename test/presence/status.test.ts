@@ -37,7 +37,7 @@ test('servers that begin to listen together report each user once, also those wh
   simulate({ seed: 1 }, async (net) => {
     const [table, tab] = [new Table(), new Monitor()]
     for (const { tracker, name } of await cluster(3, { net })) {
-      const presence = createPresence(tracker)
+      const presence = createPresence(tracker, { graceMs: 0 })
       presence.set(tab, ROOM, name)
       presence.on('status', table.write)
     }
@@ -50,7 +50,9 @@ test('a status has the meta, and an at that rises although the clock goes back',
   simulate({ seed: 1 }, async (net) => {
     const [node] = await cluster(1, { net })
     const [statuses, tab] = [[] as StatusEvent[], new Monitor()]
-    const presence = createPresence(node.tracker).on('status', (status) => statuses.push(status))
+    const presence = createPresence(node.tracker, { graceMs: 0 }).on('status', (status) =>
+      statuses.push(status),
+    )
     const at = Math.floor(node.clock.wallNow())
     presence.set(tab, ROOM, 'ada', { device: 'phone' })
     await net.run(10)
@@ -243,7 +245,9 @@ test.each([false, true])(
   (closes) =>
     simulate({ seed: 1 }, async (net) => {
       const [table, tab, nodes] = [new Table(), new Monitor(), await cluster(3, { net })]
-      const presences = nodes.map(({ tracker }) => createPresence(tracker).on('status', table.write))
+      const presences = nodes.map(({ tracker }) =>
+        createPresence(tracker, { graceMs: 0 }).on('status', table.write),
+      )
       for (const [at, presence] of presences.entries()) presence.set(tab, ROOM, at)
       await net.run(5_000)
       for (const presence of presences) presence.close()
@@ -294,7 +298,8 @@ test('a full node leaves the reports to one that has all users', () =>
   simulate({ seed: 1 }, async (net) => {
     const [table, tab] = [new Table(), new Monitor()]
     const nodes = await cluster(3, { net, each: (at) => (at === 0 ? { maxReplicaBytes: 20_000 } : {}) })
-    for (const { tracker } of nodes.slice(0, 2)) createPresence(tracker).on('status', table.write)
+    for (const { tracker } of nodes.slice(0, 2))
+      createPresence(tracker, { graceMs: 0 }).on('status', table.write)
     const keys = Array.from({ length: 100 }, (_, at) => `u${at}`)
     for (const key of keys) {
       nodes[2].tracker.track(tab, ROOM, key, {})
@@ -309,7 +314,9 @@ test('a full node leaves the reports to one that has all users', () =>
 test('another server goes on when the reporter stops listening', () =>
   simulate({ seed: 1 }, async (net) => {
     const [table, tab] = [new Table(), new Monitor()]
-    const [first, second] = (await cluster(2, { net })).map(({ tracker }) => createPresence(tracker))
+    const [first, second] = (await cluster(2, { net })).map(({ tracker }) =>
+      createPresence(tracker, { graceMs: 0 }),
+    )
     first.on('status', table.write)
     await net.run(2_000)
     second.on('status', table.write)

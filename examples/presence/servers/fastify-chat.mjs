@@ -14,7 +14,7 @@ app.get('/presence', { websocket: true }, async function (socket, request) {
   const send = guardSocket(socket) // before the await, so that it handles errors of the socket
   const user = await userOf(request)
   presence.set(socket, 'room:lobby', user)
-  presence.subscribe('room:lobby', send, { until: socket })
+  presence.subscribe('room:lobby', send)
   socket.on('message', (data) => {
     try {
       presence.set(socket, 'room:lobby', user, { status: JSON.parse(data).status })

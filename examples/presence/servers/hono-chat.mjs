@@ -9,7 +9,7 @@ import { createPresence, guardSocket } from 'rollcall/presence'
 import { WebSocketServer } from 'ws'
 import { userOf } from './session.mjs'
 
-const presence = createPresence(await createTracker(optionsFromEnv()), { graceMs: 3_000 })
+const presence = createPresence(await createTracker(optionsFromEnv()))
 const app = new Hono()
 app.get(
   '/presence',
@@ -20,7 +20,7 @@ app.get(
         const send = guardSocket(socket)
         try {
           presence.set(socket, 'room:lobby', user)
-          presence.subscribe('room:lobby', send, { until: socket })
+          presence.subscribe('room:lobby', send)
         } catch (error) {
           console.error(error)
           socket.close(1008)

@@ -12,7 +12,7 @@ test('the recipe hides all tabs of a user, also new ones, and brings back those 
     `data:text/javascript,${encodeURIComponent(readFileSync('examples/presence/invisible.mjs', 'utf8'))}`
   )) as Record<string, (...args: unknown[]) => void>
   await using tracker = await createTracker({ cluster: CLUSTER })
-  const presence = createPresence(tracker)
+  const presence = createPresence(tracker, { graceMs: 0 })
   const server = new WebSocketServer({ host: '127.0.0.1', port: 0 })
   onTestFinished(() => server.close())
   await once(server, 'listening')

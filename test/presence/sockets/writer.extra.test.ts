@@ -432,7 +432,7 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
       downPeriodMs: 1_000,
     })
     onTestFinished(() => tracker.close())
-    const presence = library.createPresence(tracker)
+    const presence = library.createPresence(tracker, { graceMs: 0 })
     const codes: string[] = []
     presence.on('problem', ({ error }) => codes.push(error.code))
     library.recordLastSeen(presence, pool, OFTEN)
