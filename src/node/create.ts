@@ -115,7 +115,9 @@ async function waitForFirstPeer(
 function timeoutMessage(tracker: Tracker, timeoutMs: number, join: unknown): string {
   const unfinished = describeFirstSync(tracker)
   if (unfinished !== undefined) return `this node has not joined within ${timeoutMs} ms: ${unfinished}`
-  const failures = new Map(tracker.diagnostics().dials.map(({ where, lastFailure }) => [where, lastFailure]))
+  const { seeds, dials } = tracker.diagnostics()
+  const failed = [...dials, ...seeds.filter(({ lastFailure }) => lastFailure !== null)]
+  const failures = new Map(failed.map(({ where, lastFailure }) => [where, lastFailure]))
   const addresses = [join].flat().filter((each) => typeof each === 'string')
   const places = [...new Set([...addresses, ...failures.keys()])]
   const lines = places.map((where) => `${where} (${failures.get(where) ?? 'no other node has answered'})`)

@@ -53,6 +53,8 @@ export interface SeedState {
   readonly isOwn: boolean
   /** Why the last attempt failed, for people. Undefined if it did not fail. */
   readonly lastFailure: string | undefined
+  /** @internal Says for people that DNS does not answer for its name. The attempt may still be running. */
+  readonly dnsFailure?: string
   /** @internal It has neither failed nor led to a neighbour. */
   readonly isPending?: true
   /** @internal What its last attempt found, if that was no other process: only this node, or nothing. */

@@ -111,7 +111,7 @@ export interface SeedDiagnostics {
   readonly where: string
   /** Whether it is an address of this node, or a range of ports with this node in it and no other. */
   readonly own: boolean
-  /** Why the last attempt found no other node, for people. Null if it found one, or is still running. */
+  /** Why the last attempt found no other node, for people. Null if it found one, or is still running and DNS answers. */
   readonly lastFailure: string | null
 }
 
@@ -302,10 +302,10 @@ const dialOf = ({ where, failures, nextInMs, lastFailure }: DialState): DialDiag
   lastFailure: lastFailure ?? null,
 })
 
-const seedOf = ({ where, isOwn, lastFailure }: SeedState): SeedDiagnostics => ({
+const seedOf = ({ where, isOwn, lastFailure, dnsFailure }: SeedState): SeedDiagnostics => ({
   where,
   own: isOwn,
-  lastFailure: lastFailure ?? null,
+  lastFailure: dnsFailure ?? lastFailure ?? null,
 })
 
 const toTenths = (ms: number): number => Math.round(ms * 10) / 10

@@ -3,7 +3,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { isError } from '../../base/realms.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { isLoopback, placesInInterfaces, wildcardHost } from '../../base/this-host.ts'
-import { lookUpName } from './name-lookups.ts'
+import { DNS_ADVICE, isDnsFailure, lookUpName } from './name-lookups.ts'
 
 /** Host and port of a TCP connection. */
 export interface Endpoint {
@@ -150,10 +150,15 @@ export function parseAdvertisedAddress(text: string): readonly string[] {
  * `ROLLCALL_INVALID_ADDRESS`.
  */
 export async function resolveListenAddress(range: PortRange): Promise<PortRange> {
-  const [host] = await resolveHost(range.host).catch(() => [])
+  const text = `${range.host}:${String(range.port)}`
+  const [host] = await resolveHost(range.host).catch((error: unknown) => {
+    if (isDnsFailure(error))
+      throw invalid(text, `cannot be used in listen: DNS does not answer. ${DNS_ADVICE}`)
+    return []
+  })
   if (host === undefined) {
     const rule = `cannot be used in listen: this name has no IP address. Use ${wildcardHost()} to accept other hosts`
-    throw invalid(`${range.host}:${String(range.port)}`, rule)
+    throw invalid(text, rule)
   }
   return { ...range, host }
 }

@@ -1,6 +1,7 @@
 import { lookup } from 'node:dns/promises'
 import { keyOfVersion, sharedByCopies } from '../../base/copies.ts'
 import { BoundedMap } from '../../base/bounded-map.ts'
+import { isRecord } from '../../base/validation.ts'
 
 /** Names whose failure is remembered. Other nodes can tell any number of names. */
 const MAX_FAILED_NAMES = 1_000
@@ -52,3 +53,9 @@ export function lookUpName(name: string): Promise<readonly string[]> {
   queues.set(lookup, queue)
   return queue.lookUp(name)
 }
+
+/** Whether a lookup has failed because no name server answered, or all reported a failure. The name may well exist. */
+export const isDnsFailure = (error: unknown): boolean => isRecord(error) && error['code'] === 'EAI_AGAIN'
+
+export const DNS_ADVICE =
+  'Check the name servers of this machine (/etc/resolv.conf on Linux), and the network and the firewall on the way to them'

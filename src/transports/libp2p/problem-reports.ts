@@ -3,6 +3,7 @@ import type { NodeId } from '../../core/frame.ts'
 import { RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
 import { wildcardHost } from '../../base/this-host.ts'
 import type { DialFailure } from './dial-result.ts'
+import { DNS_ADVICE } from './name-lookups.ts'
 
 /**
  * Addresses and node ids remembered at once; the oldest is dropped. Unknown peers can come from any number of
@@ -101,6 +102,12 @@ export class ProblemReports {
   /** A function of the option `join` gave no addresses, or wrong ones. */
   joinFailed(where: string, cause: string, message: string): void {
     this.report(where, cause, 'ROLLCALL_JOIN_FAILED', `the function ${where} ${message}`)
+  }
+
+  /** The lookups of a name in the option `join` get no answer. */
+  dnsSilent(name: string): void {
+    const message = `DNS does not answer for ${name}, so this node cannot look for other nodes there. ${DNS_ADVICE}`
+    this.report(name, 'dns', 'ROLLCALL_DNS_FAILED', message)
   }
 
   /** The nodes that refuse this one keep it from being ready. */

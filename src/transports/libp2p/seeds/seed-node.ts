@@ -23,7 +23,7 @@ export interface SeedSurroundings extends Pick<NodeOrigin, 'dialUnlessKnown' | '
   whereabouts(): Whereabouts
   /** A seed has these addresses. Called before each dial. */
   seedResolved(endpoints: readonly Endpoint[]): void
-  readonly reports: Pick<ProblemReports, 'twin' | 'joinFailed' | 'outvoted'>
+  readonly reports: Pick<ProblemReports, 'twin' | 'joinFailed' | 'outvoted' | 'dnsSilent' | 'clear'>
 }
 
 /** What the seeds need from the rest of the transport. */

@@ -2,6 +2,7 @@ import { isIPv6 } from 'node:net'
 import type { NodeId } from '../../../core/frame.ts'
 import { toError } from '../../../base/errors.ts'
 import { multiaddrOf, portsOf, type JoinAddress } from '../addresses.ts'
+import { isDnsFailure } from '../name-lookups.ts'
 import type { SeedNode, Whereabouts } from './seed-node.ts'
 
 /** Where one node of a seed may be: an IP address and a port. */
@@ -30,6 +31,8 @@ export interface Places {
   readonly places: readonly Place[]
   /** Why a name did not resolve. A name that this node advertises may mean nothing here, which is no failure. */
   readonly unresolved: string | undefined
+  /** Whether DNS gave no answer for a name that did not resolve. */
+  readonly hasDnsFailed: boolean
 }
 
 /** Resolves the names of addresses, and lists each port of their ranges. Never rejects. */
@@ -38,7 +41,7 @@ export async function findPlaces(
   node: Pick<SeedNode, 'resolveHost'> & { readonly id: NodeId },
   whereabouts: Whereabouts,
 ): Promise<Places> {
-  let unresolved: string | undefined
+  const failures: unknown[] = []
   const lists = await Promise.all(
     addresses.map(async (address) => {
       try {
@@ -46,12 +49,16 @@ export async function findPlaces(
       } catch (error) {
         const isAdvertised = (port: number): boolean =>
           whereabouts.advertised.includes(multiaddrOf({ host: address.host, port }))
-        if (!portsOf(address).some(isAdvertised)) unresolved ??= toError(error).message
+        if (!portsOf(address).some(isAdvertised)) failures.push(error)
         return []
       }
     }),
   )
-  return { places: [...new Map(lists.flat().map((place) => [place.address, place])).values()], unresolved }
+  return {
+    places: [...new Map(lists.flat().map((place) => [place.address, place])).values()],
+    unresolved: failures.length === 0 ? undefined : toError(failures[0]).message,
+    hasDnsFailed: failures.some(isDnsFailure),
+  }
 }
 
 function placesAt(

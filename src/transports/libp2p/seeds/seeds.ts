@@ -12,6 +12,7 @@ import { multiaddrOf } from '../addresses.ts'
 import { failureText, type DialFailure } from '../dial-result.ts'
 import type { PeerBook } from '../dialling/peer-book.ts'
 import type { JoinEntry, ResolvedMesh } from '../options.ts'
+import { DnsSilence } from './dns-silence.ts'
 import { callJoinFunction, type Found } from './join-function.ts'
 import { SeedDialler, isClosedSeed, type Answer } from './seed-dialler.ts'
 import { MAJORITY, NOT_OUTVOTED, untilSeedMajority, type Reply } from './seed-majority.ts'
@@ -22,6 +23,7 @@ import type { SeedNode } from './seed-node.ts'
 /** An entry of the `join` option. */
 export interface Seed extends Target {
   readonly address: JoinEntry
+  readonly dns: DnsSilence
   /** Where it led at the last attempt. */
   places: readonly Place[]
   /** Where it led at the last attempt whose lookup did not fail. Undefined if there was none. */
@@ -124,6 +126,7 @@ export class Seeds {
       const seed: Seed = {
         ...target,
         address,
+        dns: new DnsSilence(node.reports),
         places: [],
         found: undefined,
         peers: new Map(),
@@ -144,10 +147,11 @@ export class Seeds {
   stop(): void {
     this.#visits.stop()
     this.#stopped.abort()
+    for (const { dns } of this.all) dns.end()
   }
 
   states(): readonly SeedState[] {
-    return this.all.map(({ address, places, peers, isOwn = false, isSilent, failures, lastFailure }) => {
+    return this.all.map(({ address, dns, places, peers, isOwn = false, isSilent, failures, lastFailure }) => {
       // Only a literal address of this node counts as its own. A name, a function or a load balancer should lead to
       // other nodes too, so it counts as a failure if it leads only here.
       const isAddressOfThisNode = isOwn && isLiteral(address) && places.some(({ own }) => own === 'listening')
@@ -158,6 +162,7 @@ export class Seeds {
         isOwn: isAddressOfThisNode,
         lastFailure: isAddressOfThisNode || failures === 0 ? undefined : why,
         ...(isPending && { isPending }),
+        ...(dns.failure !== undefined && { dnsFailure: dns.failure }),
         ...(isSilent && { found: isOwn ? 'self' : 'nothing' }),
       }
     })
@@ -275,7 +280,9 @@ export class Seeds {
     const { address: entry } = seed
     const { addresses, fault } = await this.#addressesIn(seed)
     const whereabouts = this.#node.whereabouts()
-    const { places, unresolved } = await findPlaces(addresses, this.#node, whereabouts)
+    seed.dns.begin(addresses)
+    const { places, unresolved, hasDnsFailed } = await findPlaces(addresses, this.#node, whereabouts)
+    if (!hasDnsFailed) seed.dns.end()
     if (this.#stopped.signal.aborted) return { outcome: 'failed' }
     if (fault !== undefined) this.#node.reports.joinFailed(entry.text, fault.cause, fault.message)
     if (places.length > 0 || (fault ?? unresolved) === undefined) seed.found = places
@@ -304,6 +311,8 @@ export class Seeds {
     }
     if (hasFailed) return { outcome: 'failed', failure, endsFailures: hasRestarted }
     if (unresolved === undefined) return { outcome: 'own' }
+    // `DnsSilence` reports that, because the advice for a seed that does not answer would mislead.
+    if (hasDnsFailed) return { outcome: 'failed', failure: `DNS does not answer (${unresolved})` }
     return { outcome: 'failed', failure: this.#report(entry.text, 'unreachable', unresolved) }
   }
 

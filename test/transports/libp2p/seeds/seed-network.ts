@@ -36,6 +36,8 @@ export class SeedNetwork {
   readonly mesh: Mesh
   /** A libp2p node of the caller cannot ask who answers without connecting. */
   connectsAlways = false
+  /** How DNS fails: a lookup waits for this, or ends with `EAI_AGAIN`. */
+  dnsFault: Promise<undefined> | 'EAI_AGAIN' | undefined
   readonly #connected = new Set<string>()
   #arrivals = 0
 
@@ -53,9 +55,13 @@ export class SeedNetwork {
       isNeighbour: (peer) => this.neighbours.has(peer),
       hasNeighbours: () => this.neighbours.size > 0,
       load: () => NO_LOAD,
-      resolveHost: (host) => {
-        const found = isIP(host) === 0 ? this.names.get(host) : [host]
-        return found === undefined ? Promise.reject(new Error(`ENOTFOUND ${host}`)) : Promise.resolve(found)
+      resolveHost: async (host) => {
+        if (isIP(host) !== 0) return [host]
+        if ((await this.dnsFault) === 'EAI_AGAIN')
+          throw Object.assign(new Error(`EAI_AGAIN ${host}`), { code: 'EAI_AGAIN' })
+        const found = this.names.get(host)
+        if (found === undefined) throw new Error(`ENOTFOUND ${host}`)
+        return found
       },
       whereabouts: () => ({
         listening: ['/ip4/10.0.0.1/tcp/7400'],
