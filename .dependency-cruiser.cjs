@@ -91,6 +91,7 @@ module.exports = {
     ]),
     only('metrics/opentelemetry', [
       '^src/metrics/(definitions|naming|reading|samples)\\.ts$',
+      '^src/calls/http/tracing\\.ts$',
       '^src/tracker/tracker\\.ts$',
       REGISTRY_API,
       '^node_modules/@opentelemetry/api/',
@@ -157,7 +158,7 @@ module.exports = {
       '^src/registry/(definition/definition|lookup/(query|selector)|versions/generation-cache)\\.ts$',
       '^src/optional-packages/',
       '^node_modules/(denque|undici)/',
-      '^(node:)?(buffer|crypto|async_hooks|diagnostics_channel|net|stream|stream/web|util|zlib)$',
+      '^(node:)?(buffer|crypto|async_hooks|diagnostics_channel|http2|net|stream|stream/web|util|zlib)$',
     ]),
     only('service', [
       REGISTRY_API,

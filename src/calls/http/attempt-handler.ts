@@ -3,6 +3,7 @@ import type { Dispatcher } from 'undici'
 import { clearTimeout, setTimeout } from '../../base/timers.ts'
 import type { Context } from '../../base/context.ts'
 import { closeOf, type Close } from './connections.ts'
+import type { Http2Request, Sessions } from './http2.ts'
 import { rawHeadersOf } from './legacy-handler.ts'
 
 type Handler = Dispatcher.DispatchHandler
@@ -42,6 +43,8 @@ export class AttemptHandler implements Handler {
   /** Undefined until there is a connection. */
   controller: Controller | undefined
   readonly #caller: Handler
+  readonly #sessions: Sessions | undefined
+  #http2: Http2Request | undefined
   /** Undefined when the attempt is no longer wanted. */
   #owner: AttemptOwner | undefined
   #cancelled: Error | undefined
@@ -52,9 +55,10 @@ export class AttemptHandler implements Handler {
   #discardedBytes = 0
   #discardTimer: NodeJS.Timeout | undefined
 
-  constructor(owner: AttemptOwner, caller: Handler) {
+  constructor(owner: AttemptOwner, caller: Handler, sessions: Sessions | undefined) {
     this.#owner = owner
     this.#caller = caller
+    this.#sessions = sessions
   }
 
   /** Whether the instance may have got the request. */
@@ -65,12 +69,14 @@ export class AttemptHandler implements Handler {
   cancel(reason: Error): void {
     this.#owner = undefined
     this.#cancelled = reason
+    if (this.#status === undefined) this.#http2?.giveUp()
     this.controller?.abort(reason)
   }
 
   onRequestStart(controller: Controller): void {
     this.controller = controller
     if (this.#cancelled !== undefined) controller.abort(this.#cancelled)
+    else this.#http2 = this.#sessions?.follow()
   }
 
   onResponseStarted(): void {
@@ -110,6 +116,10 @@ export class AttemptHandler implements Handler {
 
   onResponseEnd({ rawTrailers }: Pick<Controller, 'rawTrailers'>, trailers: Headers): void {
     this.#finish((owner) => {
+      if (this.#http2?.isCut === true && this.#missingBytes !== 0) {
+        owner.failed('reset', new Error('the server has reset the stream before the end of the response'))
+        return
+      }
       owner.completed()
       owner.rawTrailers = rawTrailers ?? null
       this.#caller.onResponseEnd?.(owner, trailers)
@@ -132,12 +142,16 @@ export class AttemptHandler implements Handler {
       return
     }
     this.#finish((owner) => {
-      const close = this.#status === undefined ? closeOf(error) : undefined
+      const close = this.#status === undefined ? this.#closeOf(error) : undefined
       if (REQUEST_FAULTS.includes(error.code)) owner.abort(error)
       else if (!this.isSent) owner.failed('unreachable', error)
       else if (close !== undefined) owner.closed(close, error)
       else owner.failed('reset', error)
     })
+  }
+
+  #closeOf(error: Error): Close | undefined {
+    return this.#http2?.leaveIfFull() === true ? 'abrupt' : closeOf(error)
   }
 
   #stopDiscarding(): void {

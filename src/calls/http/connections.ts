@@ -2,6 +2,7 @@ import type { Socket } from 'node:net'
 import type { buildConnector, Dispatcher, Pool } from 'undici'
 import { setImmediate } from '../../base/timers.ts'
 import { currentContext, outsideRequests, type Context } from '../../base/context.ts'
+import { Sessions } from './http2.ts'
 import { undici } from './undici-api.ts'
 
 /**
@@ -16,7 +17,7 @@ const CLOSED: readonly unknown[] = ['UND_ERR_SOCKET', 'ECONNRESET', 'ECONNABORTE
 /**
  * How an instance ended a request without a response:
  * - `idle`: it closed a connection on which it had sent something, as any server may when it sees no request
- * - `abrupt`: the same over HTTP/2 without GOAWAY, with which a server announces that
+ * - `abrupt`: the same over HTTP/2 without GOAWAY, with which a server announces that. Or the connection had no room for it
  * - `refused`: HTTP/2 says that it has not processed the request (RFC 9113, section 8.7)
  */
 export type Close = 'idle' | 'abrupt' | 'refused'
@@ -36,12 +37,13 @@ export interface Connections {
   dispatch(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean
   /** Closes them after their requests. */
   close(): void
+  readonly sessions?: Sessions | undefined
 }
 
 export interface PoolEvents {
   /** After `dispatch` has returned false, there is room again. */
   readonly drained: () => void
-  /** It has no connection and no request. */
+  /** It has no connection and no request, or later requests need other connections. */
   readonly unused: () => void
 }
 
@@ -61,13 +63,15 @@ export function openPool(
   options: Pool.Options,
   { drained, unused }: PoolEvents,
 ): Connections {
+  const sessions = new Sessions(unused)
   const factory: Pool.Options['factory'] = (url, given) => {
     const { connect } = given as { readonly connect: buildConnector.connector }
     const watching: buildConnector.connector = (to, connected) => {
       const writer = [currentContext()]
       outsideRequests(() =>
         connect(to.servername === NAME_OF_ADDRESS ? { ...to, servername: '' } : to, (...result) => {
-          if (result[0] === null) watch(result[1], writer)
+          if (result[0] === null) watch(result[1], writer, sessions)
+          else explainRefusal(result[0])
           connected(...result)
         }),
       )
@@ -83,17 +87,31 @@ export function openPool(
   return {
     dispatch: (request, handler) => pool.dispatch(request, handler),
     close: () => pool.close(() => undefined),
+    sessions,
   }
 }
 
+/** OpenSSL's own message names no protocol. */
+function explainRefusal(error: NodeJS.ErrnoException): void {
+  if (error.code === 'ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL')
+    error.message = 'the server refuses HTTP/1.1. If it speaks only HTTP/2, set pool: { allowH2: true }'
+}
+
 /** @param writer - has the context of the call that opened it, until its first write. A mock of sockets finds the caller by that. */
-function watch(socket: Socket & { readonly alpnProtocol?: unknown }, writer: Context[]): void {
+function watch(
+  socket: Socket & { readonly alpnProtocol?: unknown },
+  writer: Context[],
+  sessions: Sessions,
+): void {
   const isHttp2 = socket.alpnProtocol === 'h2'
   socket.on('error', (error: NodeJS.ErrnoException) => {
     if (CLOSED.includes(error.code) && socket.bytesRead > 0) closes.set(error, isHttp2 ? 'abrupt' : 'idle')
   })
-  // HTTP/2 does not write through the methods below, so they would never release the context of the call.
-  if (isHttp2) writer.pop()
+  if (isHttp2) {
+    // HTTP/2 does not write through the methods below, so they would never release the context of the call.
+    writer.pop()
+    sessions.add(socket)
+  }
   for (const method of ['_write', '_writev'] as const) {
     const write = socket[method]?.bind(socket) as ((...args: unknown[]) => void) | undefined
     if (write === undefined) continue

@@ -13,6 +13,7 @@ import type { Close } from './connections.ts'
 import { pathAtInstance, serviceLocation, type Destination } from './links.ts'
 import type { InstancePool, Pools, PoolUse } from './pools.ts'
 import type { Wish } from './slots.ts'
+import type { CallResult } from './tracing.ts'
 import { undici } from './undici-api.ts'
 import { isLong, LongBody, Upload, type UploadOwner } from './upload.ts'
 
@@ -48,12 +49,14 @@ const contexts = new WeakMap<object, Context>()
  * Runs the attempts of one call with undici. To the handler of the caller they look like a single request: it starts once, and
  * gets one response or one error.
  */
-export class Exchange implements AttemptOwner, UploadOwner {
+export class Exchange implements AttemptOwner, UploadOwner, CallResult {
   rawHeaders: NonNullable<Controller['rawHeaders']> | null = null
   rawTrailers: NonNullable<Controller['rawTrailers']> | null = null
   reason: Error | null = null
   /** With which the call has failed. */
   error: Error | undefined
+  /** Of the response that the caller has got. */
+  status: number | undefined
   #context: Context | WeakRef<Context> = currentContext()
   readonly #call: Call
   readonly #parts: ExchangeParts
@@ -106,6 +109,10 @@ export class Exchange implements AttemptOwner, UploadOwner {
     if (this.#isOver) return
     contexts.set(body, this.context)
     this.#context = new WeakRef(this.context)
+  }
+
+  get instance(): Instance | undefined {
+    return this.#instance
   }
 
   /** Where the last attempt went. */
@@ -205,7 +212,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
       return
     }
     this.#target = target
-    const attempt = (this.#attempt = new AttemptHandler(this, this.#handler))
+    const attempt = (this.#attempt = new AttemptHandler(this, this.#handler, target.sessions))
     this.#timeOutAt(this.#call.connectDueAt)
     const path = pathAtInstance(given.path, target.prefix)
     // The request needs only the path at the instance, because the pool supplies the origin.
@@ -261,6 +268,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
       this.#retry(pauseMs)
       return false
     }
+    this.status = status
     this.#hasLength = headers['content-length'] !== undefined
     this.#timeOutAt(this.#handler.takesLongBodies === true ? Infinity : this.#call.bodyDueAt)
     // An instance that refuses an upload with a 4xx may close the connection at once, and so cut off its own answer.
@@ -305,7 +313,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
   }
 
   completed(upgradeStatus?: number): void {
-    if (upgradeStatus !== undefined) this.#call.answered(upgradeStatus, undefined)
+    if (upgradeStatus !== undefined) this.#call.answered((this.status = upgradeStatus), undefined)
     this.#end()
   }
 

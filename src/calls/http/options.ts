@@ -39,7 +39,7 @@ export interface CallerOptions {
   readonly minRetriesPerSecond?: number | undefined
   /**
    * Options of undici's `Pool`, for example `connections` or `connect` (TLS). `connectTimeout` is 2 s unless you set
-   * it.
+   * it, and `allowH2` is false.
    *
    * Each instance has its own pool.
    */
@@ -74,8 +74,10 @@ export interface CallPlan extends Pick<RequestOptions, (typeof CALL_FIELDS)[numb
 export interface ResolvedCallerOptions {
   readonly retryBudget: number
   readonly minRetriesPerSecond: number
-  readonly pool: Pool.Options
+  readonly pool: PoolOptions
 }
+
+export type PoolOptions = NonNullable<CallerOptions['pool']>
 
 const CALL_FIELDS = ['requirement', 'timeoutMs', 'retry', 'deadlineMs', 'idempotent', 'servername'] as const
 export const REQUEST_FIELDS = [...CALL_FIELDS, ...LOOKUP_FIELDS] as const

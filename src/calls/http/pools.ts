@@ -5,6 +5,7 @@ import { endpointOf, httpOriginOf } from '../../registry/definition/address.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Instance } from '../../registry/api/types.ts'
 import { closedWhenUsed, openPool, type Connections, type OpenSimulated } from './connections.ts'
+import type { PoolOptions } from './options.ts'
 import { Slots } from './slots.ts'
 
 /**
@@ -47,13 +48,15 @@ const POOL_DEFAULTS = { connectTimeout: 2_000, headersTimeout: 0 } as const sati
  */
 export class Pools {
   readonly #registry: Registry
-  readonly #options: Pool.Options
+  readonly #options: PoolOptions
   readonly #byInstance = new Map<string, InstancePools>()
   readonly #slots = new Map<string | undefined, Slots>()
 
-  constructor(registry: Registry, options: Pool.Options) {
+  constructor(registry: Registry, options: PoolOptions) {
     this.#registry = registry
-    this.#options = { ...POOL_DEFAULTS, ...options }
+    // A `Pool` reads `useH2c` only outside `h2Options`, although undici documents it inside.
+    const useH2c = options.h2Options?.useH2c ?? options.useH2c ?? false
+    this.#options = { ...POOL_DEFAULTS, ...options, useH2c, allowH2: options.allowH2 ?? useH2c }
   }
 
   /** Those of the shared pools with this server name. Undefined if their connections have no limit. */
@@ -104,7 +107,8 @@ export class Pools {
     const made: InstancePool = {
       origin,
       prefix: endpoint.path,
-      mayRefuse: endpoint.scheme === 'https' || 'useH2c' in this.#options,
+      mayRefuse: (endpoint.scheme === 'https' ? options.allowH2 : options.useH2c) === true,
+      sessions: connections.sessions,
       dispatch(request, handler) {
         const hasRoom = connections.dispatch(request, handler)
         isFull = !hasRoom && slots !== undefined
