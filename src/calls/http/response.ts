@@ -125,7 +125,7 @@ function follow(source: Source, controller: { error(reason: unknown): void }): (
 type Bytes = AsyncGenerator<Uint8Array<ArrayBuffer>, undefined>
 
 /** Like browsers, these accept data whose end is missing. */
-const { Z_SYNC_FLUSH, BROTLI_OPERATION_FLUSH } = zlib.constants
+const { Z_SYNC_FLUSH, BROTLI_OPERATION_FLUSH, ZSTD_d_windowLogMax } = zlib.constants
 const LENIENT = { flush: Z_SYNC_FLUSH, finishFlush: Z_SYNC_FLUSH }
 
 const DECODERS = new Map<string, (firstByte: number) => Transform>([
@@ -137,7 +137,8 @@ const DECODERS = new Map<string, (firstByte: number) => Transform>([
     'br',
     () => zlib.createBrotliDecompress({ flush: BROTLI_OPERATION_FLUSH, finishFlush: BROTLI_OPERATION_FLUSH }),
   ],
-  ['zstd', () => zlib.createZstdDecompress()],
+  // A frame names the memory that its decoder needs. HTTP allows 8 MiB (RFC 9659, section 3).
+  ['zstd', () => zlib.createZstdDecompress({ params: { [ZSTD_d_windowLogMax]: 23 } })],
 ])
 
 /** Each one multiplies the work that a small body can cause. `fetch` and curl have the same limit. */

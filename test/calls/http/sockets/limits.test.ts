@@ -4,7 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { gzipSync } from 'node:zlib'
+import { constants, createZstdCompress, gzipSync } from 'node:zlib'
 import { request } from 'undici'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { createFetch, dispatcher } from '../../../../src/calls/http/index.ts'
@@ -170,6 +170,20 @@ test('a body that nobody can read any longer gives up its connection', async () 
   await expect.poll(() => [collect(), requests[0].socket.destroyed][1]).toBe(true)
   expect(requests[1].socket.destroyed).toBe(false)
   await Promise.all([kept?.cancel(), once(requests[1].socket, 'close')])
+})
+
+test.each([
+  [23, 'hello'],
+  [24, 'terminated'],
+])('a zstd frame whose window has 2 ** %i bytes gives %s', async (windowLog, result) => {
+  const { client } = await setUp((_, response) => {
+    const zstd = createZstdCompress({ params: { [constants.ZSTD_c_windowLog]: windowLog } })
+    zstd.pipe(response.setHeader('content-encoding', 'zstd'))
+    zstd.write('hello')
+    zstd.flush(() => zstd.end())
+  })
+  const response = await client('service://Web')
+  expect(await response.text().catch((error: unknown) => (error as Error).message)).toBe(result)
 })
 
 test('a response with more than five codings is refused', async () => {
