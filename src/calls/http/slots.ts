@@ -15,6 +15,9 @@ export interface Wish {
 }
 
 interface Waiter extends Pick<Wish, 'order'> {
+  readonly lookup: Lookup
+  /** Whether it waits for its chosen instance alone. */
+  readonly isPinned: boolean
   /** Gets an instance with a free slot. Undefined: the call must choose again. The field is undefined once the wait has ended. */
   wake: ((free: LookupHit | undefined) => void) | undefined
 }
@@ -27,34 +30,54 @@ interface Queue {
   readonly waiters: Denque<Waiter>
 }
 
-/** The waiting calls of one lookup. */
-interface Group {
-  /** The instances that the lookup could choose at the last review. */
-  takers: Takers
-  /** By `placeOf`. */
-  readonly queues: Map<string, Queue[]>
+/** Instances for which calls wait. Different filters often choose the same ones, so their calls share the queues. */
+interface Place {
+  readonly ids: readonly string[]
+  readonly key: string
+  readonly queues: Queue[]
 }
 
-/** The place of a call that may use any instance, and the start of each kind. No id of an instance begins with it. */
+/** The waiting calls of one selector. */
+interface Lookup {
+  readonly selector: CallSelector
+  /** The instances that it could choose at the last review. */
+  takers: Takers
+  readonly waiters: Set<Waiter>
+  /** By `needOf`. A place without queues is outdated. */
+  readonly places: Map<string, Place>
+}
+
+/** The need of a call that may use any instance, and the start of each kind. No id of an instance begins with it. */
 const ANY = ' '
+
+/** With these balances, a call waits for the chosen instance. */
+const PINNING: readonly string[] = ['hash', 'owner', 'first']
 
 /** A waiting call moves only between instances of one kind. Otherwise a canary would get a call whenever it has a free slot. */
 const kindOf = ({ query }: CallSelector, { service }: LookupHit): string =>
   `${ANY}${service.version} ${query.balance === 'weighted' ? service.weight : ''}`
+
+const fits = (need: string, selector: CallSelector, hit: LookupHit): boolean =>
+  need === ANY || need === kindOf(selector, hit)
 
 /**
  * Lets calls wait while their instances are full, so that none waits inside undici. An instance is full from when its pool says that it
  * takes no more requests, until the event `drain`. So a slot is a connection with HTTP/1, and a stream with HTTP/2.
  *
  * There are two rules. A free slot goes to the oldest call that may use it, so a retry does not start again at the back. And when
- * the instances of a lookup change, its calls choose again. Only that passes over a queue.
+ * the instances of a lookup change, its calls choose again. Only such a change passes over the lookups.
  */
 export class Slots {
   readonly #follow: (onChange: () => void) => () => void
   /** Ids of instances. */
   readonly #full = new Set<string>()
-  readonly #groups = new Map<CallSelector, Group>()
+  readonly #lookups = new Map<CallSelector, Lookup>()
+  /** By their `key`. */
+  readonly #places = new Map<string, Place>()
+  /** By the id of each of their instances. */
+  readonly #placesAt = new Map<string, Set<Place>>()
   #unfollow: (() => void) | undefined
+  #needsReview = false
   /**
    * True while waiting calls choose again. Each must queue even if its new choice has a free slot, because an older
    * call may want that slot.
@@ -80,50 +103,81 @@ export class Slots {
     const { selector, chosen, avoided } = wish
     if (this.#isReviewing) return undefined
     if (!this.#full.has(chosen.service.id)) return chosen
-    const [takers, group] = [selector.takers(), this.#groups.get(selector)]
-    const place = placeOf(wish)
+    const [takers, lookup, need] = [selector.takers(), this.#lookups.get(selector), needOf(wish)]
     // A call that needs this very instance must wait. So must one for which an equal call waits already: if another
     // instance had a free slot, that call would have taken it.
-    if (!place.startsWith(ANY) || (group?.takers === takers && queueIn(group.queues.get(place), avoided)))
+    if (!need.startsWith(ANY) || (lookup?.takers === takers && queueIn(lookup.places.get(need), avoided)))
       return undefined
     for (const [id, hit] of takers)
-      if (!this.#full.has(id) && !avoided.includes(id) && (place === ANY || place === kindOf(selector, hit)))
-        return hit
+      if (!this.#full.has(id) && !avoided.includes(id) && fits(need, selector, hit)) return hit
     return undefined
   }
 
   /** Call it after `find` has found nothing. Returns a function that ends the wait. */
   wait(wish: Wish, wake: NonNullable<Waiter['wake']>): () => void {
     const { selector, avoided, order } = wish
-    const waiter: Waiter = { order, wake }
-    const place = placeOf(wish)
-    const group = this.#groups.get(selector) ?? {
+    const lookup = this.#lookups.getOrInsertComputed(selector, () => ({
+      selector,
       takers: selector.takers(),
-      queues: new Map<string, Queue[]>(),
-    }
-    const queues = group.queues.getOrInsert(place, [])
-    const queue = queueIn(queues, avoided) ?? { avoided, waiters: new Denque<Waiter>() }
+      waiters: new Set(),
+      places: new Map(),
+    }))
+    const need = needOf(wish)
+    const waiter: Waiter = { order, lookup, isPinned: !need.startsWith(ANY), wake }
+    const place = waiter.isPinned ? this.#placeOf([need]) : this.#placeFor(lookup, need)
+    const queue = queueIn(place, avoided) ?? { avoided, waiters: new Denque<Waiter>() }
     const { waiters } = queue
-    if (waiters.isEmpty()) queues.push(queue)
+    if (waiters.isEmpty()) place.queues.push(queue)
     insert(waiters, waiter)
-    this.#groups.set(selector, group)
-    this.#unfollow ??= this.#follow(() => queueMicrotask(() => this.#offer([])))
+    lookup.waiters.add(waiter)
+    this.#unfollow ??= this.#follow(this.#onChange)
     return () => {
       if (waiter.wake === undefined) return
       waiter.wake = undefined
       while (!waiters.isEmpty() && waiters.peekFront()?.wake === undefined) waiters.shift()
-      if (waiters.isEmpty()) queues.splice(queues.indexOf(queue), 1)
-      if (queues.length === 0) group.queues.delete(place)
-      if (group.queues.size === 0 && this.#groups.get(selector) === group) this.#groups.delete(selector)
-      if (this.#groups.size > 0) return
+      if (waiters.isEmpty()) place.queues.splice(place.queues.indexOf(queue), 1)
+      if (place.queues.length === 0) this.#remove(place)
+      lookup.waiters.delete(waiter)
+      if (lookup.waiters.size === 0 && this.#lookups.get(selector) === lookup) this.#lookups.delete(selector)
+      if (this.#places.size > 0) return
       this.#unfollow?.()
       this.#unfollow = undefined
     }
   }
 
+  #placeFor({ selector, takers, places }: Lookup, need: string): Place {
+    const known = places.get(need)
+    const current = selector.takers()
+    if (known !== undefined && known.queues.length > 0 && current === takers) return known
+    const place = this.#placeOf([...current].flatMap(([id, hit]) => (fits(need, selector, hit) ? id : [])))
+    places.set(need, place)
+    return place
+  }
+
+  #placeOf(ids: readonly string[]): Place {
+    return this.#places.getOrInsertComputed(ids.join(ANY), (key) => {
+      const place: Place = { ids, key, queues: [] }
+      for (const id of ids) this.#placesAt.getOrInsertComputed(id, () => new Set()).add(place)
+      return place
+    })
+  }
+
+  #remove(place: Place): void {
+    this.#places.delete(place.key)
+    for (const id of place.ids) {
+      const places = this.#placesAt.get(id)
+      if (places?.delete(place) === true && places.size === 0) this.#placesAt.delete(id)
+    }
+  }
+
+  readonly #onChange = (): void => {
+    this.#needsReview = true
+    queueMicrotask(() => this.#offer([]))
+  }
+
   /**
-   * Gives the free slots of these instances to waiting calls. It reviews the lookups after each call that it sends,
-   * because that can change them: an outlier that has got its trial call takes no further one.
+   * Gives the free slots of these instances to waiting calls. Each call that it sends can change the lookups: an outlier that
+   * has got its trial call takes no further one.
    */
   #offer(ids: readonly string[]): void {
     const left = [...ids, ...this.#review()]
@@ -133,44 +187,39 @@ export class Slots {
 
   /**
    * Wakes the oldest call that may use this instance. Returns false if there is none. A call that waited for this one
-   * instance chooses again, because its hash key may have moved to another one meanwhile.
+   * instance chooses again, because its hash key may have moved to another one meanwhile. So does one whose lookup has lost
+   * the instance without an event, as when a stale one expires.
    */
   #wakeFirstFor(id: string): boolean {
     let next: Waiter | undefined
-    let free: LookupHit | undefined
-    for (const [selector, { queues }] of this.#groups) {
-      const hit = selector.takers().get(id)
-      for (const place of hit === undefined ? [id] : [id, kindOf(selector, hit), ANY]) {
-        for (const { avoided, waiters } of queues.get(place) ?? []) {
-          const first = waiters.peekFront()
-          if (first !== undefined && first.order < (next?.order ?? Infinity) && !avoided.includes(id))
-            [next, free] = [first, place === id ? undefined : hit]
-        }
+    for (const { queues } of this.#placesAt.get(id) ?? []) {
+      for (const { avoided, waiters } of queues) {
+        const first = waiters.peekFront()
+        if (first !== undefined && first.order < (next?.order ?? Infinity) && !avoided.includes(id))
+          next = first
       }
     }
-    next?.wake?.(free)
+    next?.wake?.(next.isPinned ? undefined : next.lookup.selector.takers().get(id))
     return next !== undefined
   }
 
   /** Lets the calls choose again whose lookups have other instances. Returns the ids of those that may have a slot for one. */
   #review(): Iterable<string> {
+    if (!this.#needsReview) return []
+    this.#needsReview = false
     const outdated: Waiter[][] = []
-    for (const [selector, group] of this.#groups) {
-      const before = group.takers
-      group.takers = selector.takers()
-      if (areAlike(selector, before, group.takers)) continue
-      this.#groups.delete(selector)
-      for (const { waiters } of [...group.queues.values()].flat()) outdated.push(waiters.toArray())
+    for (const [selector, lookup] of this.#lookups) {
+      const before = lookup.takers
+      lookup.takers = selector.takers()
+      if (areAlike(selector, before, lookup.takers)) continue
+      this.#lookups.delete(selector)
+      outdated.push([...lookup.waiters])
     }
     if (outdated.length === 0) return []
     this.#isReviewing = true
     for (const waiter of outdated.flat().toSorted((a, b) => a.order - b.order)) waiter.wake?.(undefined)
     this.#isReviewing = false
-    const places = [...this.#groups.values()].flatMap(({ takers, queues }) => [
-      ...takers.keys(),
-      ...queues.keys(),
-    ])
-    return new Set(places.filter((place) => !place.startsWith(ANY)))
+    return this.#placesAt.keys()
   }
 }
 
@@ -192,9 +241,9 @@ const areAlike = (selector: CallSelector, a: Takers, b: Takers): boolean =>
     [...a].every(([id, hit]) => b.has(id) && kindOf(selector, b.get(id) ?? hit) === kindOf(selector, hit)))
 
 /** What a call waits for: the id of one instance, a kind of instances, or `ANY`. */
-function placeOf({ selector, chosen, avoided }: Wish): string {
+function needOf({ selector, chosen, avoided }: Wish): string {
   const [{ balance }, { id }, takers] = [selector.query, chosen.service, selector.takers()]
-  if (balance === 'hash' || balance === 'first') return id
+  if (PINNING.includes(balance)) return id
   const taker = takers.get(id)
   if (taker !== undefined) return kindOf(selector, taker)
   // The chosen instance is not among those that take any call. Either this call tests an instance with a reduced share,
@@ -203,5 +252,7 @@ function placeOf({ selector, chosen, avoided }: Wish): string {
   return avoided.filter((each) => takers.has(each)).length >= takers.size ? id : ANY
 }
 
-const queueIn = (queues: readonly Queue[] | undefined, ids: readonly string[]): Queue | undefined =>
-  queues?.find(({ avoided }) => avoided.length === ids.length && avoided.every((id) => ids.includes(id)))
+const queueIn = (place: Place | undefined, ids: readonly string[]): Queue | undefined =>
+  place?.queues.find(
+    ({ avoided }) => avoided.length === ids.length && avoided.every((id) => ids.includes(id)),
+  )
