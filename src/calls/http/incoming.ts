@@ -39,6 +39,10 @@ export class Incoming implements CallHandler {
     return this.#head.promise
   }
 
+  get hasHead(): boolean {
+    return this.#hasHead
+  }
+
   get isReading(): boolean {
     return this.#wake !== undefined
   }

@@ -92,21 +92,27 @@ function headersOf({
 }
 
 function encode(body: unknown): Encoded {
-  if (body === null) return [body]
-  if (isStream(body)) return [neverClosed(body)]
+  if (body === null || isStream(body)) return [body]
   if (isBlob(body)) return [body, body.type]
   if (ArrayBuffer.isView(body)) return [new Uint8Array(body.buffer, body.byteOffset, body.byteLength).slice()]
   return types.isArrayBuffer(body) ? [new Uint8Array(body).slice()] : encodeAsText(body)
 }
 
 /**
- * Hides the method `return` of a body, so that a request which ends early leaves its source open, as `fetch` does. To
- * cancel a stream of `Readable.toWeb` can crash the process.
+ * `fetch` closes the source of an upload that a response has ended early. It leaves that of a failed request open, because the
+ * source may be a request to this process, which still needs its answer.
  */
-const neverClosed = (source: AsyncIterable<unknown>): AsyncIterable<unknown> => ({
+export const closedIf = (
+  source: AsyncIterable<unknown>,
+  isAnswered: () => boolean,
+): AsyncIterable<unknown> => ({
   [Symbol.asyncIterator]() {
     const chunks = source[Symbol.asyncIterator]()
-    return { next: () => chunks.next() }
+    return {
+      next: () => chunks.next(),
+      return: async () =>
+        (isAnswered() ? await chunks.return?.() : undefined) ?? { done: true, value: undefined },
+    }
   },
 })
 

@@ -1,11 +1,12 @@
 import { TransformStream } from 'node:stream/web'
+import { hasTag } from '../../base/realms.ts'
 import { inBackground } from '../../base/time/system.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
 import { nameOf } from '../../registry/lookup/query.ts'
 import { lateError } from './attempts.ts'
 import { isStream } from './exchange.ts'
 import { Incoming, MAX_UNREAD_BYTES, type Head } from './incoming.ts'
-import { outgoingOf, without, type Outgoing } from './outgoing.ts'
+import { closedIf, outgoingOf, without, type Outgoing } from './outgoing.ts'
 import { bodyFrom, bodyOf, codingsIn, MAX_CODINGS, responseOf } from './response.ts'
 import type { Route } from './route.ts'
 
@@ -34,6 +35,8 @@ const networkError = (why: string): TypeError => new TypeError('fetch failed', {
 /** Does what `fetch` does, but gives each request to a service straight to the caller. `init` must be `isUsual`. */
 export async function ownFetch(route: Route, first: URL, init: RequestInit): Promise<Response> {
   const { signal, redirect = 'follow' } = init
+  if (signal?.aborted === true && hasTag(init.body, 'ReadableStream'))
+    (init.body as ReadableStream).cancel(signal.reason).catch(() => undefined)
   const outgoing = outgoingOf(init)
   let [url, request] = [first, 'then' in outgoing ? await outgoing : outgoing]
   for (let redirects = 0, mayRepeat = true; ;) {
@@ -92,7 +95,8 @@ async function ask(
   signal: RequestInit['signal'],
 ): Promise<Answer> {
   const incoming = new Incoming(signal)
-  const request = { origin: url.origin, path: targetOf(url), method, headers, body: body as never }
+  const sent = isStream(body) ? closedIf(body, () => incoming.hasHead) : body
+  const request = { origin: url.origin, path: targetOf(url), method, headers, body: sent as never }
   const exchange = route.send(request, incoming)
   if (exchange === undefined) return await askHost(route, url, { method, headers, body }, signal)
   const head = await incoming.head
