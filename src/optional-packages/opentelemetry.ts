@@ -2,4 +2,8 @@ import type * as Package from '@opentelemetry/api'
 import { loadPackage } from './load-package.ts'
 import loader from './opentelemetry.cjs'
 
-export const { metrics } = loadPackage('@opentelemetry/api', 1, loader.attempt) as typeof Package
+export const { context, metrics, SpanStatusCode, trace } = loadPackage(
+  '@opentelemetry/api',
+  1,
+  loader.attempt,
+) as typeof Package

@@ -2,7 +2,7 @@ import { RollcallError, toError } from '../base/errors.ts'
 import { createServiceFetch, type ServiceRequestInit } from '../calls/http/fetch.ts'
 import { CALLER_FIELDS, REQUEST_FIELDS } from '../calls/http/options.ts'
 import type { CallerOptions, FetchOptions, RequestOptions } from '../calls/http/options.ts'
-import { initOf, isRequest, urlOf } from '../calls/http/request-fields.ts'
+import { isRequest, urlOf } from '../calls/http/request-fields.ts'
 import { ServiceOrigins } from '../calls/http/service-origins.ts'
 import { checkGiven, flagFault } from '../base/checks.ts'
 import { argumentError, checkOptions } from '../base/validation.ts'
@@ -89,21 +89,17 @@ export function createClient(
   )
   const defaultHeaders = headers === undefined ? undefined : readHeaders(headers)
   const one = { service, matchFunction, maxWaiting, basePath: basePath.replace(/\/$/, '') }
-  const fetch = createServiceFetch(registry, defaults, one)
+  const { fetch, callService } = createServiceFetch(registry, defaults, one)
   const url = new ServiceOrigins().originOf(service)
-
-  function send(path: string, given: RequestInit | undefined): Promise<Response> {
-    const init = defaultHeaders === undefined ? given : withHeaders(defaultHeaders, given)
-    return fetch(service, path, init as never)
-  }
 
   function client(input: string | URL | Request, init?: ServiceRequestInit): Promise<Response> {
     try {
-      const path = pathBelow(url, urlOf(input))
-      const request = isRequest(input) ? input : defaultHeaders && isRequest(init) ? init : undefined
-      return request === undefined
-        ? send(path, init)
-        : initOf(request, init ?? undefined).then((all) => send(path, all))
+      const target = { service, path: pathBelow(url, urlOf(input)) }
+      if (defaultHeaders === undefined) return callService(target, init ?? undefined, input)
+      const [given, request] = isRequest(init) ? [undefined, init] : [init, input]
+      const own = given?.headers ?? (isRequest(request) ? request.headers : undefined)
+      const all = { ...defaultHeaders, ...(own && Object.fromEntries(new Headers(own))) }
+      return callService(target, { ...given, headers: all }, request)
     } catch (error) {
       return Promise.reject(toError(error))
     }
@@ -123,14 +119,6 @@ function readHeaders(headers: NonNullable<RequestInit['headers']>): Readonly<Rec
     throw new RollcallError('ROLLCALL_INVALID_ARGUMENT', `The option headers ${rule}`)
   }
 }
-
-const withHeaders = (
-  defaults: Readonly<Record<string, string>>,
-  init: RequestInit | undefined,
-): RequestInit => ({
-  ...init,
-  headers: { ...defaults, ...(init?.headers && Object.fromEntries(new Headers(init.headers))) },
-})
 
 /** Throws `ROLLCALL_INVALID_ARGUMENT` for a URL that leads elsewhere. */
 function pathBelow(origin: string, text: string): string {

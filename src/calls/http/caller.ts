@@ -1,11 +1,13 @@
 import { Readable } from 'node:stream'
-import type { Agent, Dispatcher } from 'undici'
+import type { Dispatcher } from 'undici'
 import { RollcallError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { ServiceRef } from '../../registry/api/types.ts'
+import { nameOf } from '../../registry/lookup/query.ts'
 import { GenerationCache } from '../../registry/versions/generation-cache.ts'
 import { Call, type CallContext, type CallRequest } from './call.ts'
+import { agentForHosts } from './env-proxy.ts'
 import {
   Exchange,
   isIterator,
@@ -19,6 +21,7 @@ import type { OneService } from './one-service.ts'
 import type { CallPlan, ResolvedCallerOptions } from './options.ts'
 import { Pools } from './pools.ts'
 import { RetryBudget } from './retry-budget.ts'
+import { tracers, type CallResult } from './tracing.ts'
 import { undici } from './undici-api.ts'
 import { isLong } from './upload.ts'
 
@@ -37,8 +40,12 @@ export class Caller {
   readonly clock: Clock
   readonly #context: CallContext
   readonly #parts: ExchangeParts
-  readonly #running = new Set<Exchange>()
-  #agent: Agent | undefined
+  /** With what to tell the span of each. */
+  readonly #running = new Map<Exchange, ((result: CallResult) => void) | undefined>()
+  readonly #tracers = tracers()
+  /** The calls inside `admit`. */
+  #admitted = 0
+  #agent: Dispatcher | undefined
   /** The global `fetch` and the number of pauses when the connections were opened. */
   #fetch: unknown = globalThis.fetch
   #pauses = 0
@@ -59,6 +66,25 @@ export class Caller {
     this.#parts = { pools: new Pools(registry, options.pool), clock, onEnd: this.#onEnd }
   }
 
+  /**
+   * Runs a call of a `fetch`, which may encode its body before it uses `send`, and may follow redirects. It counts as begun from now
+   * on, so `close` does not refuse these steps. Rejects with `ROLLCALL_CLOSED`.
+   */
+  async admit(call: () => Promise<Response>): Promise<Response> {
+    if (this.#isClosed) throw closedError()
+    this.#admitted++
+    try {
+      return await call()
+    } finally {
+      this.#admitted--
+      this.#checkIdle()
+    }
+  }
+
+  get #isClosed(): boolean {
+    return this.#closing !== undefined || !this.#context.registry.lifecycle.allowsCalls
+  }
+
   /** Starts a call. Never throws: the handler gets every error. */
   send(
     service: ServiceRef,
@@ -66,6 +92,22 @@ export class Caller {
     request: HttpRequest,
     handler: CallHandler,
     findService?: CallRequest['findService'],
+  ): Exchange {
+    const trace = this.#tracers.get(this.#context.registry)
+    return trace === undefined
+      ? this.#start(service, plan, request, handler, findService, undefined)
+      : trace(nameOf(service), request.method, (onEnd) =>
+          this.#start(service, plan, request, handler, findService, onEnd),
+        )
+  }
+
+  #start(
+    service: ServiceRef,
+    plan: CallPlan,
+    request: HttpRequest,
+    handler: CallHandler,
+    findService: CallRequest['findService'],
+    onEnd: ((result: CallResult) => void) | undefined,
   ): Exchange {
     this.#renewConnections()
     const { method, headers, body } = request
@@ -86,9 +128,9 @@ export class Caller {
       isUpload: isStreamed || isLong(body),
     })
     const exchange = new Exchange(call, this.#parts, request, handler)
-    this.#running.add(exchange)
-    if (this.#closing !== undefined || !this.#context.registry.lifecycle.allowsCalls)
-      exchange.abort(new RollcallError('ROLLCALL_CLOSED', 'The registry or this caller is closed'))
+    this.#running.set(exchange, onEnd)
+    // A caller that uses `admit` uses it for all its calls.
+    if (this.#admitted === 0 && this.#isClosed) exchange.abort(closedError())
     else exchange.start(isIdempotent, replayedBytes)
     return exchange
   }
@@ -96,7 +138,7 @@ export class Caller {
   /** Sends a request to a host that is not a service. It uses no global dispatcher, because that may be this one. */
   sendToHost(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
     this.#renewConnections()
-    return (this.#agent ??= new (undici().Agent)()).dispatch(request, handler)
+    return (this.#agent ??= agentForHosts()).dispatch(request, handler)
   }
 
   /**
@@ -119,11 +161,12 @@ export class Caller {
   close(): Promise<void> {
     this.#closing ??= new Promise<void>((resolve) => {
       this.#onIdle = resolve
-      if (this.#running.size === 0) resolve()
+      this.#checkIdle()
       this.#context.oneService?.close()
     }).then(async () => {
       this.#parts.pools.close()
-      if (this.#agent?.destroyed === false) await this.#agent.close()
+      // It rejects after `destroy`.
+      await this.#agent?.close().catch(() => undefined)
     })
     return this.#closing
   }
@@ -131,16 +174,23 @@ export class Caller {
   /** Like `close`, but aborts the running calls. */
   destroy(reason: Error = new RollcallError('ROLLCALL_CLOSED', 'The caller was destroyed')): Promise<void> {
     const closing = this.close()
-    for (const exchange of this.#running) exchange.abort(reason)
+    for (const exchange of this.#running.keys()) exchange.abort(reason)
     void this.#agent?.destroy(reason)
     return closing
   }
 
   readonly #onEnd = (exchange: Exchange): void => {
+    this.#running.get(exchange)?.(exchange)
     this.#running.delete(exchange)
-    if (this.#running.size === 0) this.#onIdle()
+    this.#checkIdle()
+  }
+
+  #checkIdle(): void {
+    if (this.#running.size + this.#admitted === 0) this.#onIdle()
   }
 }
+
+const closedError = (): Error => new RollcallError('ROLLCALL_CLOSED', 'The registry or this caller is closed')
 
 /** `fetch` turns every body into a generator. It sets the length only for a body that was in memory, such as a string. */
 function lengthOfShortFetchBody({ body, headers }: HttpRequest): number | undefined {

@@ -73,15 +73,21 @@ const IS_OTHER_RUNTIME = 'bun' in process.versions || 'deno' in process.versions
  * const response = await fetch('service://Billing/invoices/7', { requirement: '~> 2.0' })
  */
 export function createFetch(registry: Registry, defaults: FetchOptions = {}): ServiceFetch {
-  return createServiceFetch(registry, defaults)
+  return createServiceFetch(registry, defaults).fetch
 }
 
-/** @internal With `one`, it is the `fetch` inside `createClient`. */
+interface FetchParts {
+  readonly fetch: ServiceFetch
+  /** @param input - the first argument of the caller. If it is a `Request`, only its URL is not used. */
+  readonly callService: (target: Target, given?: ServiceRequestInit, input?: unknown) => Promise<Response>
+}
+
+/** @internal With `one`, it is the inside of `createClient`. */
 export function createServiceFetch(
   registry: Registry,
   defaults: FetchOptions,
   one?: OneServiceOptions,
-): ServiceFetch {
+): FetchParts {
   const { caller: callerOptions, plan } = resolveFetchOptions(registry, defaults, ['fetch'])
   const caller = new Caller(registry, callerOptions, one && new OneService(registry, one))
   const { domain, fetch: fetchOther = globalFetch } = defaults
@@ -115,7 +121,7 @@ export function createServiceFetch(
         ? ownFetch(route, url, init)
         : throughFetch(sender ?? fetchOfUndici, route, url, init)
     const request = isRequest(given) ? given : isRequest(input) ? input : undefined
-    return request === undefined ? send(given ?? {}) : initOf(request, given).then(send)
+    return caller.admit(() => (request === undefined ? send(given ?? {}) : initOf(request, given).then(send)))
   }
 
   function callService(
@@ -156,7 +162,7 @@ export function createServiceFetch(
     }
   }
 
-  return Object.assign(serviceFetch, { close: () => caller.close() })
+  return { fetch: Object.assign(serviceFetch, { close: () => caller.close() }), callService }
 }
 
 /** `fetch` ignores unknown options. With this one, the call would reach another version in silence. */
