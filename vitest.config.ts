@@ -88,38 +88,7 @@ const real = (
   },
 })
 
-/**
- * Every test file is in exactly one project: `unit` takes what the other folders leave. `test/support/no-sockets.ts` fails a
- * test that is in `unit` by mistake.
- *
- * `npm test` runs `unit` and `sockets`. `.ci/run` names the other projects.
- *
- * `--mode full` (`npm run test:all`, CI) runs every seed. Any other mode is the quick run, see `test/support/effort.ts`.
- *
- * `npx vitest --project <name>` runs one project. `npm run test:slowest` runs `npm test` and lists the slowest tests. `tsc`
- * checks only the tests whose subject is a type, which `tsconfig.check.json` lists.
- *
- * On Linux, `npm test` skips only the tests of the console on Windows. On Windows, `test/support/systems.ts` skips those whose
- * subject exists only on Unix. The other projects need root, the address 127.0.0.2, and the programs that
- * `system_packages` and `conda_packages` in `.ci/run` install. A test that misses one of them is skipped, except in CI.
- * Chromium is enough for the browser tests, but they are faster with `chromium-headless-shell` beside it.
- *
- * The tests of `src/<folder>` are in `test/<folder>`. The other folders of `test` are:
- *
- * - `cluster`: whole clusters in the simulation
- * - `processes`, `hosts`: real processes, and real hosts with broken networks
- * - `promises`, `compare`: the checker of the promises, and the comparison of two commits
- * - `drills`: the drills of the runbooks, and the storms. `hosts` runs them
- * - `docs`, `examples`, `generated`: the snippets and tables of the manual, the examples, and whether generated files are
- *   up to date
- * - `package`, `released`: import rules and the contents of the package, and the guards of what is released
- * - `install`, `embedding`: the packed package as users install it, and under real tools. Each has its own configuration
- * - `hostile`, `fuzz`: members that lie, and messages that are changed at random
- * - `soak`, `smoke`: a long run with random faults, and a short run of both versions of gossipsub
- * - `windows`: the set-up of Wine, and the session of the README without a shell
- * - `libp2p2`: the packages of libp2p 2, with which `released` builds earlier releases
- * - `support`: shared helpers, and the set-up of Vitest
- */
+/** Every test file is in exactly one project: `unit` takes what the others leave. `test/README.md` describes them. */
 export default defineConfig(({ mode }) => {
   // Only the first call has the mode of the command line. Vitest calls this again for each project.
   process.env['ROLLCALL_TEST_EFFORT'] ??= mode === 'full' ? 'full' : 'quick'
