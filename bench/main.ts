@@ -62,7 +62,7 @@ const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 console.log(`Node ${process.version}, ${cpus().length} × ${cpus()[0]?.model ?? 'unknown processor'}`)
 for (const { name, parts } of runs) {
   console.log(`\n== ${name}`)
-  const file = new URL(`${name}.ts`, import.meta.url)
+  const file = new URL(`${name}/main.ts`, import.meta.url)
   const flags = BUNDLED[name]
   const script = flags === undefined ? [fileURLToPath(file)] : [...flags, fileURLToPath(await bundled(file))]
   const start = (env = {}): Promise<number | null> => run([...script, ...parts], env)

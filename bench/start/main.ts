@@ -3,9 +3,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { build } from 'esbuild'
-import { quantile } from './cluster/report.ts'
-import { formatTime, markdownTable } from './markdown.ts'
-import { publish } from './record/publish.ts'
+import { quantile } from '../cluster/report.ts'
+import { formatTime, markdownTable } from '../markdown.ts'
+import { publish } from '../record/publish.ts'
 
 // The CPU time to import the built package, start a node and close it, beside the same for Moleculer.
 

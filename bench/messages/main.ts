@@ -1,7 +1,7 @@
-import { installed } from './fleet/systems.ts'
-import { compare } from './messages/compare.ts'
-import { nats, redis, rollcall } from './messages/systems.ts'
-import { publish } from './record/publish.ts'
+import { installed } from '../fleet/systems.ts'
+import { compare } from './compare.ts'
+import { nats, redis, rollcall } from './systems.ts'
+import { publish } from '../record/publish.ts'
 
 /**
  * Measures messages between servers on loopback. A message that is lost, repeated, changed in length or out of order fails the

@@ -1,13 +1,13 @@
 import { setTimeout } from 'node:timers/promises'
-import { readEngineAddress } from '../src/docker/engine-address.ts'
-import { Engine } from '../src/docker/engine.ts'
-import { isOwnLabel } from '../src/docker/label-text.ts'
-import { createRegistry, type Instance, type RegistrationHandle, type Registry } from '../src/index.ts'
-import { CLUSTER } from '../test/support/cluster-name.ts'
-import { Watcher } from '../test/docker/container-life.ts'
-import { RealEngine, whyNoEngine } from '../test/docker/real-engine.ts'
-import { until } from '../test/processes/fleet.ts'
-import { printTable, timesRow } from './cluster/report.ts'
+import { readEngineAddress } from '../../src/docker/engine-address.ts'
+import { Engine } from '../../src/docker/engine.ts'
+import { isOwnLabel } from '../../src/docker/label-text.ts'
+import { createRegistry, type Instance, type RegistrationHandle, type Registry } from '../../src/index.ts'
+import { CLUSTER } from '../../test/support/cluster-name.ts'
+import { Watcher } from '../../test/docker/container-life.ts'
+import { RealEngine, whyNoEngine } from '../../test/docker/real-engine.ts'
+import { until } from '../../test/processes/fleet.ts'
+import { printTable, timesRow } from '../cluster/report.ts'
 
 // Compares the registrar with one that polls the list of containers.
 

@@ -4,18 +4,18 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { freePort } from '../test/support/free-port.ts'
-import { Fleet, until } from '../test/processes/fleet.ts'
-import { LAST_RELEASE, releasedProject } from '../test/released/project.ts'
-import { bundled, projectWithPackage } from '../test/support/bundled.ts'
-import { firstMissing } from '../test/support/programs.ts'
-import { startBackend } from './calls/backend.ts'
-import { CASES } from './calls/cases.ts'
-import { formatTime, tableOfRecords } from './markdown.ts'
-import type { WorkerCommands } from './proxy/worker.ts'
-import { publish } from './record/publish.ts'
-import { medianOf } from './runs.ts'
-import { expectEqual } from './services.ts'
+import { freePort } from '../../test/support/free-port.ts'
+import { Fleet, until } from '../../test/processes/fleet.ts'
+import { LAST_RELEASE, releasedProject } from '../../test/released/project.ts'
+import { bundled, projectWithPackage } from '../../test/support/bundled.ts'
+import { firstMissing } from '../../test/support/programs.ts'
+import { startBackend } from '../calls/backend.ts'
+import { CASES } from '../calls/cases.ts'
+import { formatTime, tableOfRecords } from '../markdown.ts'
+import type { WorkerCommands } from './worker.ts'
+import { publish } from '../record/publish.ts'
+import { medianOf } from '../runs.ts'
+import { expectEqual } from '../services.ts'
 
 // The proxy beside its last release, nginx and bare httpxy before the same server. Then a storm.
 
@@ -160,7 +160,7 @@ async function compare(): Promise<void> {
   const [project, released] = [await projectWithPackage(), await releasedProject(LAST_RELEASE)]
   const manifest = await readFile(join(released, 'node_modules/rollcall/package.json'), 'utf8')
   const { version } = JSON.parse(manifest) as { version: string }
-  const workers = new Fleet<WorkerCommands>(await bundled(new URL('./proxy/worker.ts', import.meta.url)))
+  const workers = new Fleet<WorkerCommands>(await bundled(new URL('./worker.ts', import.meta.url)))
   const { cluster, address, end } = await startBackend()
   const folder = await mkdtemp(join(tmpdir(), 'rollcall-nginx-'))
   const nginx = await startNginx(address, folder)

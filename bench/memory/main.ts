@@ -1,13 +1,13 @@
-import { markdownTable } from './markdown.ts'
-import { publish } from './record/publish.ts'
-import { SERVICE_TOPIC } from '../src/registry/definition/instance.ts'
-import { CHUNK_BYTES } from '../src/tracker/sync/sync-session.ts'
-import { Observer } from '../test/tracker/observer.ts'
-import { ChunkAssembler } from '../src/wire/chunk-assembler.ts'
-import { WIRE_LIMITS } from '../src/wire/limits.ts'
-import { encodeChunks } from '../src/wire/split.ts'
-import { decodeSyncMessage } from '../src/wire/sync-message.ts'
-import { collectGarbage, emptyIndex, join, expectEqual, meta, signed, snapshot } from './services.ts'
+import { markdownTable } from '../markdown.ts'
+import { publish } from '../record/publish.ts'
+import { SERVICE_TOPIC } from '../../src/registry/definition/instance.ts'
+import { CHUNK_BYTES } from '../../src/tracker/sync/sync-session.ts'
+import { Observer } from '../../test/tracker/observer.ts'
+import { ChunkAssembler } from '../../src/wire/chunk-assembler.ts'
+import { WIRE_LIMITS } from '../../src/wire/limits.ts'
+import { encodeChunks } from '../../src/wire/split.ts'
+import { decodeSyncMessage } from '../../src/wire/sync-message.ts'
+import { collectGarbage, emptyIndex, join, expectEqual, meta, signed, snapshot } from '../services.ts'
 
 // Measures the heap that a replicated service uses, without its meta. The replica is filled from encoded snapshots,
 // as in a real sync.

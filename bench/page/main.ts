@@ -2,10 +2,10 @@ import { fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout } from 'node:timers/promises'
 import type { CDPSession, Page } from 'playwright-core'
-import { publish } from './record/publish.ts'
-import { launch } from '../test/page/browser/browser.ts'
-import { quantile } from './cluster/report.ts'
-import { formatTime, markdownTable } from './markdown.ts'
+import { publish } from '../record/publish.ts'
+import { launch } from '../../test/page/browser/browser.ts'
+import { quantile } from '../cluster/report.ts'
+import { formatTime, markdownTable } from '../markdown.ts'
 
 /** The status page in Chromium: its traffic, its speed with many instances, and how soon it notices that its node is gone. */
 
@@ -35,7 +35,7 @@ async function withPage(
   hash: string,
   measure: (scene: Scene) => Promise<void>,
 ): Promise<void> {
-  const server = fork(new URL('page/server.ts', import.meta.url), [String(instances), String(services)])
+  const server = fork(new URL('./server.ts', import.meta.url), [String(instances), String(services)])
   const page = await browser.newPage({ viewport: { width: 1280, height: 800 } })
   try {
     const [url] = (await once(server, 'message')) as [string]

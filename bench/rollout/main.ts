@@ -1,6 +1,6 @@
-import { rollout } from '../test/registry/lookup/rollout.ts'
-import { markdownTable } from './markdown.ts'
-import { publish } from './record/publish.ts'
+import { rollout } from '../../test/registry/lookup/rollout.ts'
+import { markdownTable } from '../markdown.ts'
+import { publish } from '../record/publish.ts'
 
 // Simulates the upgrade of 11 instances, and prints how 1,100 lookups are spread at each step.
 

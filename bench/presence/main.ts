@@ -1,14 +1,14 @@
 import { randomBytes } from 'node:crypto'
-import { bundled } from '../test/support/bundled.ts'
-import { Fleet } from '../test/processes/fleet.ts'
-import { formatTime, markdownTable } from './markdown.ts'
-import { elixirCluster, NO_SPINNING, PHOENIX } from './peers/elixir-cluster.ts'
-import { measure } from './peers/measure.ts'
-import { TOPICS, type Cluster } from './presence/commands.ts'
-import type { RollcallCommands } from './presence/rollcall-member.ts'
-import { CHURN_PER_SECOND, measureAll, type Results } from './presence/work.ts'
-import { publish } from './record/publish.ts'
-import { inTurns, medianOf, RUNS } from './runs.ts'
+import { bundled } from '../../test/support/bundled.ts'
+import { Fleet } from '../../test/processes/fleet.ts'
+import { formatTime, markdownTable } from '../markdown.ts'
+import { elixirCluster, NO_SPINNING, PHOENIX } from '../peers/elixir-cluster.ts'
+import { measure } from '../peers/measure.ts'
+import { TOPICS, type Cluster } from './commands.ts'
+import type { RollcallCommands } from './rollcall-member.ts'
+import { CHURN_PER_SECOND, measureAll, type Results } from './work.ts'
+import { publish } from '../record/publish.ts'
+import { inTurns, medianOf, RUNS } from '../runs.ts'
 
 // Compares the tracker with Phoenix.Tracker at the size of a fleet of WebSocket servers. A wrong result fails the
 // benchmark. `quick` has few users, to try the benchmark.
@@ -26,7 +26,7 @@ const load = parts.includes('quick')
 const rollcall = {
   name: 'rollcall',
   async open(): Promise<Cluster> {
-    const script = await bundled(new URL('./presence/rollcall-member.ts', import.meta.url))
+    const script = await bundled(new URL('./rollcall-member.ts', import.meta.url))
     const fleet = new Fleet<RollcallCommands>(script, ['--expose-gc', '--max-old-space-size=6000'])
     const secret = randomBytes(32).toString('hex')
     let seeds: readonly string[] | undefined
@@ -44,8 +44,7 @@ const rollcall = {
 
 const phoenix = {
   name: PHOENIX.name,
-  open: (): Promise<Cluster> =>
-    elixirCluster(new URL('./presence/phoenix-member.exs', import.meta.url), NO_SPINNING),
+  open: (): Promise<Cluster> => elixirCluster(new URL('./phoenix-member.exs', import.meta.url), NO_SPINNING),
 }
 
 const count = (value: number): string => Math.round(value).toLocaleString('en')

@@ -1,10 +1,10 @@
-import { etcd } from './peers/etcd.ts'
-import { measure } from './peers/measure.ts'
-import { moleculer } from './peers/moleculer.ts'
-import { phoenix } from './peers/phoenix.ts'
-import { printResults, type Results } from './peers/report.ts'
-import { eagerRollcall, rollcall } from './peers/rollcall.ts'
-import { measureAll, measureRegistrations } from './peers/work.ts'
+import { etcd } from './etcd.ts'
+import { measure } from './measure.ts'
+import { moleculer } from './moleculer.ts'
+import { phoenix } from './phoenix.ts'
+import { printResults, type Results } from './report.ts'
+import { eagerRollcall, rollcall } from './rollcall.ts'
+import { measureAll, measureRegistrations } from './work.ts'
 
 // Compares rollcall with other registries. All do the same work, one after another. A wrong result fails the benchmark.
 

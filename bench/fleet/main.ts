@@ -1,8 +1,8 @@
-import { count, friends } from './fleet/audience.ts'
-import { crowd } from './fleet/crowd.ts'
-import { growth } from './fleet/growth.ts'
-import { period, writers } from './fleet/writers.ts'
-import { publish } from './record/publish.ts'
+import { count, friends } from './audience.ts'
+import { crowd } from './crowd.ts'
+import { growth } from './growth.ts'
+import { period, writers } from './writers.ts'
+import { publish } from '../record/publish.ts'
 
 /**
  * Measures a fleet of chat servers on loopback. Each part returns one Markdown table. A wrong result fails the benchmark.

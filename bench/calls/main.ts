@@ -1,19 +1,19 @@
 import { BalancedPool } from 'undici'
-import { dispatcher, type CallError } from '../src/calls/http/index.ts'
+import { dispatcher, type CallError } from '../../src/calls/http/index.ts'
 import {
   callFaultyServers,
   type Failure,
   type Fault,
   type FaultOptions,
   type LoadResult,
-} from '../test/calls/http/faulty-servers.ts'
-import { burst } from './calls/burst.ts'
-import { cost } from './calls/cost.ts'
-import { callFaultyBrokers } from './calls/moleculer.ts'
-import { picks } from './calls/picks.ts'
-import { quantile } from './cluster/report.ts'
-import { formatTime, tableOfRecords } from './markdown.ts'
-import { publish } from './record/publish.ts'
+} from '../../test/calls/http/faulty-servers.ts'
+import { burst } from './burst.ts'
+import { cost } from './cost.ts'
+import { callFaultyBrokers } from './moleculer.ts'
+import { picks } from './picks.ts'
+import { quantile } from '../cluster/report.ts'
+import { formatTime, tableOfRecords } from '../markdown.ts'
+import { publish } from '../record/publish.ts'
 
 // What `rollcall/fetch` costs, and which requests fail when servers do. Parts: `npm run bench -- calls cost burst failures picks`.
 

@@ -1,8 +1,8 @@
-import { tableOfRecords } from './markdown.ts'
-import { publish } from './record/publish.ts'
-import { cpuMsSince, type Row } from './simulation/cluster.ts'
-import { measureCosts } from './simulation/costs.ts'
-import { measureFaults, measureLoss } from './simulation/faults.ts'
+import { tableOfRecords } from '../markdown.ts'
+import { publish } from '../record/publish.ts'
+import { cpuMsSince, type Row } from './cluster.ts'
+import { measureCosts } from './costs.ts'
+import { measureFaults, measureLoss } from './faults.ts'
 
 // Simulates clusters of growing size on virtual time. Words choose parts, numbers choose sizes, and
 // percentages the loss: `npm run bench -- simulation convergence 300 1000`, `npm run bench -- simulation loss 5% 300`.

@@ -1,13 +1,13 @@
-import { forming, overloading } from './cluster/forming.ts'
-import { idleBeside } from './cluster/idle-beside.ts'
-import { idle } from './cluster/idle.ts'
-import { buildEntry } from './cluster/nodes.ts'
-import { compareWithRelease } from './cluster/release.ts'
-import { printTable } from './cluster/report.ts'
-import { slowed } from './cluster/slowed.ts'
-import { work } from './cluster/work.ts'
-import { splitAndRollout } from './cluster/zones/events.ts'
-import { publish } from './record/publish.ts'
+import { forming, overloading } from './forming.ts'
+import { idleBeside } from './idle-beside.ts'
+import { idle } from './idle.ts'
+import { buildEntry } from './nodes.ts'
+import { compareWithRelease } from './release.ts'
+import { printTable } from './report.ts'
+import { slowed } from './slowed.ts'
+import { work } from './work.ts'
+import { splitAndRollout } from './zones/events.ts'
+import { publish } from '../record/publish.ts'
 
 /** Measures clusters of processes on this machine with default options. A wrong result fails the benchmark. */
 const PARTS: Readonly<Record<string, () => Promise<void>>> = {
