@@ -46,7 +46,11 @@ export function addQueryCommands(define: DefineCommand, sendQuery: SendQuery): v
     MOMENT,
   ).option('--at <time>', 'the moment. Default: now', readTime)
   for (const command of [lookup, explain, why]) {
-    command.option('--zone <zone>', 'prefer instances in this zone')
+    command
+      .option('--zone <zone>', 'prefer instances in this zone')
+      .option('--versions <policy>', '"highest" or "all" of the matching versions')
+      .option('--balance <balance>', 'how to choose, such as "hash" or "owner". Default: weighted')
+      .option('--key <key>', 'with the balance hash or owner: show where this key goes')
     queryOnRun(withFilters(command), ['name', 'requirement'], sendQuery)
   }
 
@@ -95,7 +99,10 @@ export function addQueryCommands(define: DefineCommand, sendQuery: SendQuery): v
   queryOnRun(metrics, [], sendQuery)
 }
 
-interface Flags extends Pick<LookupOptions, 'zone' | 'state' | 'function' | 'capability'> {
+interface Flags extends Pick<
+  LookupOptions,
+  'zone' | 'state' | 'function' | 'capability' | 'versions' | 'balance' | 'key'
+> {
   readonly socket?: string
   readonly count?: number
   readonly node?: readonly string[]
@@ -112,10 +119,12 @@ interface Flags extends Pick<LookupOptions, 'zone' | 'state' | 'function' | 'cap
 function queryOnRun(command: Command, names: readonly string[], sendQuery: SendQuery): void {
   withConsoleFlags(command).action(async (...values: readonly unknown[]) => {
     const { socket, count, watch, timeoutMs, node, graceMs, settleMs, ...filters } = command.opts<Flags>()
-    const { zone, state, function: fn, capability, at, since, limit } = filters
+    const { zone, state, function: fn, capability, versions, balance, key, at, since, limit } = filters
     const args = {
       ...Object.fromEntries(names.map((name, place) => [name, values[place]])),
-      ...(names.includes('requirement') && { options: { zone, state, function: fn, capability, at } }),
+      ...(names.includes('requirement') && {
+        options: { zone, state, function: fn, capability, versions, balance, key, at },
+      }),
       since,
       limit,
       node,

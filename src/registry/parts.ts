@@ -83,7 +83,7 @@ export class RegistryParts {
     })
     const blame = new Blame(this.calls, options.outliers, log, (node) => tracker.silenceOf(node))
     this.calls.listener = blame
-    this.lookups = new Lookups({ ...core, calls: this.calls, whyNotJoined: () => readiness.whyNotJoined() })
+    this.lookups = new Lookups({ ...core, calls: this.calls })
     this.watches = new Watches(core)
     this.announcer = new Announcer(core)
     this.dependents = new Dependents(tracker)

@@ -116,7 +116,7 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
   }
 
   /** @internal */
-  get lookups(): Pick<Lookups, 'selectorOfCalls' | 'follow'> {
+  get lookups(): Pick<Lookups, 'selectorOfCalls' | 'follow' | 'joining'> {
     return this.#parts.lookups
   }
 
@@ -248,6 +248,25 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
     return this.#parts.lookups.acquire(service, requirement, options, tried)
   }
 
+  /**
+   * Whether a lookup with the balance `owner` and these arguments returns an instance of this process. Pass the requirement
+   * and the filters that the callers use. Throws as `lookup`, or if `balance` is another one.
+   *
+   * It is false while this node is joining, because it would then take the keys of the instances that it does not know yet. A
+   * node is joining until `whenReady` resolves. If its seeds include itself and none of the others answers, it counts as the
+   * first node of its cluster after 10 s.
+   *
+   * This is no lock. Two nodes can both own a key while their lists differ: for a moment after each change, in a partition, after
+   * a pause of the process, during a freeze, and with another `authorize` or a lever for one node only.
+   */
+  owns<S extends ServiceRef>(
+    service: S,
+    requirement: string | undefined,
+    options: LookupOptions<S> & { readonly key: string },
+  ): boolean {
+    return this.#parts.lookups.owns(service, requirement, options)
+  }
+
   /** @internal Why this lookup finds nothing, as sentences for an error. */
   whyMissed(service: ServiceRef, requirement?: string, options?: LookupOptions): string[] {
     return this.#parts.lookups.whyMissed(service, requirement, options)
@@ -333,7 +352,10 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
     return this.#parts.lookups.services(name, options)
   }
 
-  /** Why `lookup` would or would not return each known instance. Slow if many nodes are down. Throws as `lookup`. */
+  /**
+   * Why `lookup` would or would not return each known instance. With a `key`, only the instance that gets this key is
+   * `returned`. Slow if many nodes are down. Throws as `lookup`.
+   */
   explain(service: ServiceRef, requirement?: string, options?: LookupOptions): readonly Explanation[] {
     return this.#parts.lookups.explain(service, requirement, options)
   }

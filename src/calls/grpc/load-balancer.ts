@@ -62,7 +62,7 @@ class PolicyConfig implements experimental.TypedLoadBalancingConfig {
 export const registerPolicy = (): void =>
   experimental.registerLoadBalancerType(POLICY, LookupBalancer, PolicyConfig)
 
-/** Keeps a connection to each instance, and lets a lookup choose. A call goes elsewhere only if the connection fails. */
+/** Keeps a connection to each instance, and lets a lookup choose. A call goes elsewhere only if the connection fails, and never with `owner`. */
 class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
   readonly #helper: experimental.ChannelControlHelper
   /** By the id of the instance. */
@@ -122,6 +122,7 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
     }
     const { keyHeader } = source.target
     const key = keyHeader === undefined ? undefined : args.metadata.get(keyHeader).join()
+    if (source.target.lookup?.balance === 'owner') return this.#pickOwner(source, key, args)
     const tried: Instance[] = []
     for (
       let pick = this.#heldPick(key) ?? acquire(source, key, tried);
@@ -143,9 +144,7 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
       pick.release()
       tried.push(instance)
     }
-    const { isBehind } = thaw
-    if (isBehind) this.#stopWaiting = thaw.whenOver(this.#update)
-    const details = isBehind ? null : this.#failure()
+    const details = this.#waitsForSync(source) ? null : this.#failure()
     return (
       details === null ? new experimental.QueuePicker(this) : new experimental.UnavailablePicker({ details })
     ).pick(args)
@@ -170,6 +169,40 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
 
   getTypeName(): string {
     return POLICY
+  }
+
+  /** The call waits for the connection to the owner of its key, or fails, however well the other connections work. */
+  #pickOwner(
+    source: InstanceSource,
+    key: string | undefined,
+    args: experimental.PickArgs,
+  ): experimental.PickResult {
+    const { service, keyHeader } = source.target
+    if (key === '') {
+      const details = `The call needs the metadata ${JSON.stringify(keyHeader)}, because the balance is owner`
+      // gRPC does not let a picker fail a call with INVALID_ARGUMENT. A dropped call fails even with `waitForReady`.
+      const failed = new experimental.UnavailablePicker({ code: status.INTERNAL, details }).pick(args)
+      return { ...failed, pickResultType: experimental.PickResultType.DROP }
+    }
+    // With a part of the instances, a lookup would name the wrong owner.
+    if (this.#waitsForSync(source)) return new experimental.QueuePicker(this).pick(args)
+    const pick = acquire(source, key, [])
+    const owner = pick.service
+    const connection = owner && this.#connectionTo(owner)
+    if (connection?.isReady === true) return counted(connection.leaf.getPicker().pick(args), pick)
+    pick.release()
+    if (connection?.isWorthWaitingFor === true) return new experimental.QueuePicker(this).pick(args)
+    const where = owner === undefined ? 'no instance matches' : `it is on ${owner.nodeName || owner.node}`
+    const details = `The instance of ${JSON.stringify(service)} that owns the key is not reachable: ${where}`
+    return new experimental.UnavailablePicker({ details }).pick(args)
+  }
+
+  /** If a sync may bring instances that this node lacks, all waiting calls pick again after it. */
+  #waitsForSync({ registry }: InstanceSource): boolean {
+    const { joining } = registry.lookups
+    if (!joining.expectsSync) return false
+    this.#stopWaiting = joining.afterSync(this.#update)
+    return true
   }
 
   /** The earlier choice of a waiting call, unless its instance has gone. */

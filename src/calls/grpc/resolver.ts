@@ -34,7 +34,8 @@ export const CHANNEL_OPTIONS = Object.freeze({ 'grpc.enable_http_proxy': 0 } as 
  * grpc-js does not fit. An invalid target makes each call fail with `UNAVAILABLE`, whose details say why.
  *
  * Write unusual characters of a target with `encodeURIComponent`, and `metadata` as JSON. A call goes to another instance
- * than the chosen one only if the connection fails, or takes over 2 s to open. If `grpc.service_config` has a
+ * than the chosen one only if the connection fails, or takes over 2 s to open. With `balance=owner` it fails then, and also if
+ * it lacks the metadata that `keyHeader` names. If `grpc.service_config` has a
  * `loadBalancingConfig` of its own, that policy gets the addresses of all matching versions.
  *
  * @example

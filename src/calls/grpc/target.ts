@@ -1,6 +1,7 @@
 import { readOptions, readQueryString } from '../../http/requests/query-string.ts'
 import { decodeParameter } from '../../http/routes/router.ts'
 import { argumentError } from '../../base/validation.ts'
+import { usesKey } from '../../registry/balance/balancer.ts'
 import { FILTER_FIELDS, LOOKUP_FIELDS, STALE_FIELDS } from '../../registry/lookup/query.ts'
 import type { FilterOptions, LookupOptions } from '../../registry/api/lookups.ts'
 import type { WatchOptions } from '../../registry/api/watches.ts'
@@ -14,7 +15,7 @@ export interface GrpcTarget {
   /** Chooses the instances to connect to. */
   readonly watch: WatchOptions | undefined
   readonly filters: FilterOptions | undefined
-  /** For the balance `hash`: the metadata of a call that has its key. */
+  /** For the balances `hash` and `owner`: the metadata of a call that has its key. */
   readonly keyHeader: string | undefined
 }
 
@@ -26,12 +27,17 @@ export function readTarget(path: string): GrpcTarget {
   const name = encodedNameOf(path)
   const query = readQueryString(path.slice(name.length + 1), ['requirement', 'keyHeader', ...LOOKUP_FIELDS])
   const keyHeader = query.get('keyHeader')
-  if ((query.get('balance') === 'hash') !== (keyHeader !== undefined || query.has('key')))
-    throw argumentError('The target', path, 'balance=hash needs keyHeader or key, and they need balance=hash')
+  const lookup: LookupOptions | undefined = readOptions(query, LOOKUP_FIELDS)
+  if (usesKey(lookup?.balance) !== (keyHeader !== undefined || query.has('key')))
+    throw argumentError(
+      'The target',
+      path,
+      'balance=hash and balance=owner need keyHeader or key, which work with no other balance',
+    )
   return {
     service: decodeParameter(name),
     requirement: query.get('requirement'),
-    lookup: readOptions(query, LOOKUP_FIELDS),
+    lookup,
     filters: readOptions(query, FILTER_FIELDS),
     watch: readOptions(query, [...FILTER_FIELDS, ...STALE_FIELDS]),
     keyHeader,

@@ -110,6 +110,8 @@ export class Call {
   #retries = 0
   #failovers = 0
   #hasWaited = false
+  /** Whether the next `wait` is for a sync of this node, and not for an instance. */
+  #waitsForSync = false
   /** A waiting call has used up its retries. Until this time, only an instance that was not tried gets the request. */
   #redialAt: number | undefined
   /** When the wait for an instance ends, while the call has no deadline. */
@@ -165,7 +167,10 @@ export class Call {
     const isUntried = result.ok && !tried.includes(result.service.id)
     if (this.#redialAt !== undefined && this.#now >= this.#redialAt) this.#redialAt = undefined
     const isUsable = result.ok && (isUntried || this.#redialAt === undefined)
-    if ((!isUntried && this.#mayWaitForSync) || (!isUsable && this.#mayWaitForInstance)) return undefined
+    // With only a part of the instances, a lookup names the wrong owner of a key. So `owner` also waits after a hit.
+    this.#waitsForSync =
+      selector.query.balance === 'owner' ? this.#expectsSync : !isUntried && this.#mayWaitForSync
+    if (this.#waitsForSync || (!isUsable && this.#mayWaitForInstance)) return undefined
     if (!isUsable) throw this.#missError(result.ok ? undefined : result.error)
     this.#redialAt = undefined
     return { selector, chosen: result, avoided: isUntried ? tried : NONE, order: this.#order }
@@ -234,10 +239,12 @@ export class Call {
 
   /** Whether a sync may bring an instance that this node has missed. A call waits for that once. */
   get #mayWaitForSync(): boolean {
-    const { registry, oneService } = this.#context
     // A call of `createClient` waits for an instance anyway, also for one that a sync brings.
-    if (oneService?.mayWait === true) return false
-    return !this.#hasWaited && this.#leftMs > 0 && registry.local.thaw.isBehind
+    return this.#context.oneService?.mayWait !== true && this.#expectsSync
+  }
+
+  get #expectsSync(): boolean {
+    return !this.#hasWaited && this.#context.registry.lookups.joining.expectsSync && this.#leftMs > 0
   }
 
   get #mayWaitForInstance(): boolean {
@@ -256,10 +263,10 @@ export class Call {
     return Math.min(MAX_TIMER_MS, Math.ceil(this.#waitEndsAt - this.#now))
   }
 
-  /** Waits for a change of the service. Or waits until this node has caught up, at most as long as an attempt would. */
+  /** Waits for a change of the service. Or waits until this node has synced, at most as long as an attempt would. */
   wait(then: () => void): Timer {
     const { registry, oneService } = this.#context
-    const waitsIn = oneService?.mayWait === true ? oneService : undefined
+    const waitsIn = this.#waitsForSync ? undefined : oneService
     this.#hasWaited = true
     const cancel = (): void => {
       stopWaiting()
@@ -275,7 +282,7 @@ export class Call {
         ? Math.min(this.#request.plan.timeoutMs ?? SERVICE_DEFAULTS.timeoutMs, this.#leftMs)
         : Math.max(0, Math.min(this.#waitLeftMs(waitsIn), untilRedialMs))
     const timer = setDeadline(this.#context.clock, end, limitMs)
-    const stopWaiting = waitsIn?.wait(end) ?? registry.local.thaw.whenOver(end)
+    const stopWaiting = waitsIn?.wait(end) ?? registry.lookups.joining.afterSync(end)
     return { cancel }
   }
 

@@ -1,3 +1,4 @@
+import { BALANCES } from '../../registry/lookup/query.ts'
 import { EXPLAIN_REASONS } from '../requests/explain-reasons.ts'
 import { LIBRARY_VERSION } from '../../base/version.ts'
 import { EXAMINE } from './cluster.ts'
@@ -73,7 +74,7 @@ const LOOKUP = [
   ...FILTERS,
   queryParameter(
     'versions',
-    'Which of the matching versions get calls. Default: highest.',
+    'Which of the matching versions get calls. Default: all for the balances hash and owner without minShare, else highest.',
     oneOf('highest', 'all'),
   ),
   queryParameter(
@@ -90,9 +91,9 @@ const LOOKUP = [
   queryParameter(
     'balance',
     'How to choose between several instances. Default: weighted.',
-    oneOf('round-robin', 'random', 'weighted', 'least-pending', 'hash', 'first'),
+    oneOf(...BALANCES),
   ),
-  queryParameter('key', 'With balance=hash: the same key returns the same instance.'),
+  queryParameter('key', 'With balance=hash or balance=owner: chooses the instance.'),
   ...STALE,
 ]
 

@@ -25,5 +25,5 @@ export const EXPLAIN_REASONS: readonly string[] = [
     'invalid',
     'unauthorized',
   ] as const),
-  ...(['out-of-service', 'shift'] as const),
+  ...(['out-of-service', 'shift', 'key'] as const),
 ] satisfies readonly ExplainReason[]

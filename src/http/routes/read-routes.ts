@@ -31,7 +31,8 @@ export function readRoutes(registry: Registry): Routes {
       const options = readOptions(query, FILTER_FIELDS) as FilterOptions | undefined
       const found = registry.lookupAll(parameter, query.get('version'), options)
       const instances = zone === undefined ? found : found.filter((instance) => instance.zone === zone)
-      return json({ service: parameter, degraded: registry.degraded, instances })
+      const degraded = registry.degraded || (instances.length === 0 && registry.lookups.joining.isJoining)
+      return json({ service: parameter, degraded, instances })
     }),
     '/v1/lookup/:name': read(LOOKUP, ({ parameter, query }) => {
       const options = readOptions(query, LOOKUP_FIELDS) as LookupOptions | undefined

@@ -23,7 +23,7 @@ export interface LookupHit<Service = string> {
 export interface LookupMiss {
   readonly ok: false
   readonly error: LookupError
-  /** Everything this node knows may be old. See `registry.degraded`. */
+  /** The instance may exist all the same: this node is still joining, or all it knows may be old. See `registry.degraded`. */
   readonly degraded: boolean
 }
 
@@ -39,10 +39,14 @@ export type PrereleasePolicy = 'include' | 'exclude'
  * - `random`: at random
  * - `weighted`: in proportion to their weights, evenly spread
  * - `least-pending`: two at random, then the one with fewer calls of this process in flight (see `ServiceSelector.acquire`)
- * - `hash`: by a key of the caller; the same key selects the same instance in every process
+ * - `hash`: by a key of the caller, in proportion to the weights. A caller moves a key away from an instance that fails or is
+ *   suspected, so use it for caches
+ * - `owner`: like `hash`, but all nodes with the same list of instances agree, so use it for state. Failures, suspicions and
+ *   retries move no key. It refuses `zone`, `minShare` and `stale: 'keep-last'`, and ignores the option `stale` of the
+ *   registry. If the owner has a loopback address on another host, the lookup finds nothing. See `registry.owns`
  * - `first`: always the instance that this node has known longest, which puts all load on it
  */
-export type Balance = 'round-robin' | 'random' | 'weighted' | 'least-pending' | 'hash' | 'first'
+export type Balance = 'round-robin' | 'random' | 'weighted' | 'least-pending' | 'hash' | 'owner' | 'first'
 
 /**
  * Which of the matching versions get calls:
@@ -106,7 +110,10 @@ export interface StaleOptions {
 }
 
 export interface LookupOptions<Service = string> extends FilterOptions<Service>, StaleOptions {
-  /** Which of the matching versions get calls: `'highest'` or `'all'`. Default `highest`. */
+  /**
+   * Which of the matching versions get calls: `'highest'` or `'all'`. Default: `'all'` for `hash` and `owner` without
+   * `minShare`, else `'highest'`.
+   */
   readonly versions?: VersionPolicy | undefined
   /**
    * The highest version gets all calls only when it has at least this share of the weight of all matching instances, from 0 to 1.
@@ -130,12 +137,12 @@ export interface LookupOptions<Service = string> extends FilterOptions<Service>,
    */
   readonly minZoneInstances?: number | undefined
   /**
-   * How instances share the calls: `'round-robin'`, `'random'`, `'weighted'`, `'least-pending'`, `'hash'` or `'first'`.
+   * How instances share the calls: `'round-robin'`, `'random'`, `'weighted'`, `'least-pending'`, `'hash'`, `'owner'` or `'first'`.
    * Default: `'weighted'`.
    */
   readonly balance?: Balance | undefined
   /**
-   * The key for the balance `hash`, such as a tenant id. The same key returns the same instance on every node.
+   * The key for the balances `hash` and `owner`, such as a tenant id.
    *
    * `ServiceSelector.next` accepts one per call.
    */
@@ -154,8 +161,8 @@ export interface ServiceSelector<Service = string> {
   /**
    * Returns the same as `lookup`, but faster and without allocating.
    *
-   * `key` is for the balance `hash`. Default: the `key` of the options. Throws `ROLLCALL_INVALID_ARGUMENT` when `hash` has no key,
-   * or another balance gets one.
+   * `key` is for the balances `hash` and `owner`. Default: the `key` of the options. Throws `ROLLCALL_INVALID_ARGUMENT` when they
+   * have no key, or another balance gets one.
    */
   next(key?: string): LookupResult<Service>
   /**
@@ -163,7 +170,8 @@ export interface ServiceSelector<Service = string> {
    * The count is shared by all selectors of the registry. Unlike `next`, it also selects lower versions while the highest one has
    * too little weight or fails: see the option `safeRollouts`. Throws as `next`.
    *
-   * @param tried - for a retry: instances that are selected only if no other one matches, in any version or zone
+   * @param tried - for a retry: instances that are selected only if no other one matches, in any version or zone. The
+   * balance `owner` ignores it
    */
   acquire(key?: string, tried?: readonly Pick<Instance, 'id'>[]): ServicePick<Service>
 }
@@ -228,6 +236,8 @@ export type ExplainReason =
   | 'schema'
   /** Its node is on another host, and its address is loopback or a wildcard. A call would reach a program on this host. */
   | 'loopback'
+  /** It gets a share of the keys, but the given key goes to another instance. */
+  | 'key'
   /** It matches, but so does an instance of a higher version. */
   | 'older'
   /** It matches, but a lever `shift` gives all lookups to other instances. */

@@ -78,7 +78,10 @@ export interface ServiceSpec<Metadata extends object = JsonObject, Fn extends st
   readonly schema?: MetadataSchema<Metadata> | undefined
   /** Default: the zone of the node. */
   readonly zone?: string | undefined
-  /** Share of the load, for the balances `weighted` and `hash`. 0 or more; with 0 it is used only when all others have 0 too. Default 1. */
+  /**
+   * Share of the load, for the balances `weighted`, `hash` and `owner`. 0 or more. With 0, it is used only when no other
+   * usable instance matches, in any version. Default 1.
+   */
   readonly weight?: number | undefined
   /** Default `ready`. Lookups return only ready instances, unless their options say otherwise. */
   readonly state?: InstanceState | undefined

@@ -1,5 +1,7 @@
 import type { List } from '../../base/block-list.ts'
-import type { LookupHit } from '../api/lookups.ts'
+import type { Balance, LookupHit } from '../api/lookups.ts'
+
+export const usesKey = (balance: Balance | undefined): boolean => balance === 'hash' || balance === 'owner'
 
 export type Hits = List<LookupHit>
 
@@ -16,7 +18,7 @@ export type Edited = (hits: Hits, at: number, removes: boolean, added: LookupHit
 export interface Balancer {
   /**
    * Returns an index into `hits`, which is never empty. A balancer can cache what it derived from this list, until it
-   * gets another one. `key` is '' unless the balance is `hash`. Allocates nothing for a list that it knows.
+   * gets another one. `key` is '' unless the balance uses one. Allocates nothing for a list that it knows.
    *
    * @param avoided - ids. Only for `hash`, whose next turn would choose the same instance again
    */

@@ -51,6 +51,7 @@ export function createBalancer(balance: Balance, random: Random, calls: CallTrac
     case 'least-pending':
       return new LeastPending(random, calls)
     case 'hash':
+    case 'owner':
       return new Rendezvous()
     case 'first':
       return FIRST

@@ -1,10 +1,11 @@
 import type { Random } from '../../base/time/clock.ts'
 import type { Balance, LookupHit } from '../api/lookups.ts'
 import type { Instance } from '../api/types.ts'
-import type { Balancer, Edited, Hits, SharedHits } from './balancer.ts'
+import { usesKey, type Balancer, type Edited, type Hits, type SharedHits } from './balancer.ts'
 import type { CallTracker } from './call-tracker.ts'
 import { createBalancer } from './create-balancer.ts'
 import { GOLDEN_STEP, hashText } from './hash.ts'
+import { Rendezvous } from './rendezvous.ts'
 
 /**
  * With the seed of `Rendezvous`, the keys of one part would not spread evenly over its instances. So the part is chosen
@@ -16,6 +17,16 @@ const SEED = 0x5f3759df
 const shiftsOf = ({ levers = [] }: Partial<Pick<Instance, 'levers'>>): string =>
   levers.flatMap(({ id, shift }) => (shift === undefined ? [] : [id])).join()
 
+/** Where a key goes by its hash alone. It agrees with `Shifted.pick`. Cost: one pass over the instances. */
+export function hitOfKey(parts: readonly SharedHits[], key: string): LookupHit | undefined {
+  const point = pointOf(key)
+  let upTo = 0
+  const hits = (parts.find(({ share }) => point < (upTo += share)) ?? parts.at(-1))?.items
+  return hits?.at(new Rendezvous().pick(hits, key))
+}
+
+const pointOf = (key: string): number => hashText(key, SEED) / 2 ** 32
+
 interface Section {
   readonly hits: Hits
   readonly balancer: Balancer
@@ -25,7 +36,7 @@ interface Section {
 
 /**
  * Chooses under a lever `shift`: first a part by its share, then an instance of it by the balance of the caller. With
- * the balance `hash` the key chooses the part too, so a key stays with its instance.
+ * `hash` and `owner`, the key chooses the part too, so a key stays with its instance.
  */
 export class Shifted {
   readonly #create: () => Balancer
@@ -36,7 +47,7 @@ export class Shifted {
 
   constructor(balance: Balance, random: Random, calls: CallTracker) {
     this.#create = () => createBalancer(balance, random, calls)
-    this.#isHashed = balance === 'hash'
+    this.#isHashed = usesKey(balance)
     this.#point = Float64Array.of(random.next())
   }
 
@@ -64,7 +75,7 @@ export class Shifted {
   }
 
   pick(key: string, avoided?: readonly string[]): LookupHit | undefined {
-    let point = this.#isHashed ? hashText(key, SEED) / 2 ** 32 : (this.#point[0] ?? 0) + GOLDEN_STEP
+    let point = this.#isHashed ? pointOf(key) : (this.#point[0] ?? 0) + GOLDEN_STEP
     if (point >= 1) point -= 1
     this.#point[0] = point
     for (const section of this.#sections)

@@ -23,7 +23,7 @@ export const NO_CALLS: FullTally = { calls: 0, failures: 0, others: 0, rejected:
 
 export interface Result extends Moment {
   readonly instance: string
-  /** The key of the balance `hash`. */
+  /** The key of the balances `hash` and `owner`. */
   readonly key: string | undefined
   /** `rejected`: a 4xx. It is no failure, but does not show that the instance is better than another. */
   readonly kind: Failure | 'ok' | 'rejected'
@@ -113,19 +113,24 @@ export class VersionCalls {
     return { calls: ok + rejected + failures, failures, rejected, others: error + abandoned - failures }
   }
 
+  /** Whether all its failures since a moment had this key. */
+  failsOnly(key: string, from: Moment): boolean {
+    return this.#results.every((each) => each.key === key || each.order < from.order || !isFailure(each.kind))
+  }
+
   /** The calls to some instances between two moments. */
   tally(
     kind: Failure,
     from: Pick<Moment, 'order'>,
     now: Moment,
-    counts: (instance: string) => boolean,
+    counts: (instance: string, key: string | undefined) => boolean,
   ): FullTally {
     const tally = { calls: 0, failures: 0, others: 0, rejected: 0 }
     if (this.#isOutdated(now)) return tally
     for (let age = 0; ; age++) {
       const result = this.#latest(age)
       if (result === undefined || result.order < from.order) return tally
-      if (!counts(result.instance)) continue
+      if (!counts(result.instance, result.key)) continue
       if (result.kind === kind) tally.failures++
       if (result.kind === 'rejected') tally.rejected++
       if (result.kind === kind || result.kind === 'ok' || result.kind === 'rejected') tally.calls++

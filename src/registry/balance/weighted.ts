@@ -4,6 +4,13 @@ import type { Balancer, Hits } from './balancer.ts'
 import { SmoothTurns } from './smooth-turns.ts'
 import { Scale, sum, weightOf } from './weights.ts'
 
+/** A new balancer skips up to so many turns, so that its second and later picks follow the weights too. */
+const MAX_SKIPPED = 64
+/** Limits the search for the first pick, in turns times different weights. It allows for about a millisecond. */
+const MAX_SEARCH = 100_000
+
+const NO_HITS: Hits = []
+
 /**
  * Chooses in proportion to the weights, evenly spread (see `SmoothTurns`). When the list changes, remaining instances
  * keep their position in the order, and new ones start in the middle. So a change of one weight neither starves nor
@@ -11,7 +18,7 @@ import { Scale, sum, weightOf } from './weights.ts'
  */
 export class Weighted implements Balancer {
   readonly #random: Random
-  #hits: Hits = []
+  #hits: Hits = NO_HITS
   #turns = new SmoothTurns([], [])
   /** Undefined: it no longer fits the weights. */
   #scale: Scale | undefined
@@ -21,8 +28,23 @@ export class Weighted implements Balancer {
   }
 
   pick(hits: Hits): number {
-    if (hits !== this.#hits || this.#scale === undefined) this.#take(hits)
-    return this.#turns.next()
+    if (hits === this.#hits && this.#scale !== undefined) return this.#turns.next()
+    const isFirst = this.#hits === NO_HITS
+    this.#take(hits)
+    return isFirst ? this.#firstPick(hits.map(weightOf)) : this.#turns.next()
+  }
+
+  /**
+   * Draws an instance by weight, and skips to its turn. Many callers make only one call, so without the draw a canary
+   * would get the share that the start of the order happens to give it.
+   */
+  #firstPick(weights: readonly number[]): number {
+    let left = this.#random.next() * sum(weights)
+    const drawn = weights.findIndex((weight) => (left -= weight) < 0)
+    const skipped = Math.floor(this.#random.next() * MAX_SKIPPED)
+    const maxTurns = MAX_SEARCH / new Set(weights).size
+    for (let turn = 0; turn < maxTurns; turn++) if (this.#turns.next() === drawn && turn >= skipped) break
+    return Math.max(0, drawn)
   }
 
   edited(hits: Hits, at: number, removes: boolean, added: LookupHit | undefined): void {

@@ -11,7 +11,7 @@ import { allMatching, narrow, traitsOf, type Group } from './groups.ts'
 import type { Query } from './query.ts'
 import { findStale, withAnyState } from './stale.ts'
 
-const NO_OUTLIERS: Outliers = { outliers: 0, isOutlier: () => false }
+export const NO_OUTLIERS: Outliers = { outliers: 0, isOutlier: () => false }
 
 /**
  * What a query returns now. Selectors, `lookupAll`, watches, `explain` and `why` all read it here, so they agree. It is
@@ -89,14 +89,14 @@ export class Answer {
     return this.#stale === undefined ? Infinity : this.#staleUntil - this.#index.nodes.now
   }
 
-  /** The result of a lookup, if there are no parts. It names the furthest condition that an instance has reached. */
+  /** The result of a lookup, if there are no parts. It names the furthest condition that an instance has reached. It is never `degraded`. */
   get miss(): LookupMiss {
     const verdicts = new Set(this.groups.map(({ verdict }) => verdict))
     let error: LookupError = verdicts.size === 0 ? 'noservice' : 'noversion'
     verdicts.delete('version')
     if (verdicts.delete('function')) error = 'nofunction'
     if (verdicts.size > 0) error = 'noinstance'
-    return MISSES[error][this.#index.nodes.isDegraded ? 1 : 0]
+    return MISSES[error][0]
   }
 
   /** The parts as if these instances did not exist. Never stale ones. Cost: one pass over the service. */
@@ -138,5 +138,7 @@ const MISSES = {
   nofunction: missesOf('nofunction'),
   noinstance: missesOf('noinstance'),
 } as const
+
+export const NO_INSTANCE: LookupMiss = MISSES.noinstance[0]
 
 export const asDegraded = ({ error }: LookupMiss): LookupMiss => MISSES[error][1]

@@ -1,20 +1,22 @@
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
+import { printValue } from '../../base/validation.ts'
 import type { Outliers } from '../balance/call-tracker.ts'
 import { instanceId, isOutOfService, readEntry, type ServiceEntry } from '../definition/instance.ts'
 import { metadataFault } from '../definition/schema.ts'
 import { describeLevers } from '../api/describe-lever.ts'
 import { describeReason } from '../definition/describe-reason.ts'
 import { divide, isShifted } from '../balance/lever-shares.ts'
+import { hitOfKey } from '../balance/shifted.ts'
 import { failingField } from './metadata-filter.ts'
 import { forCalls, judge, usesWeights, type Query } from './query.ts'
 import type { Suspicion } from '../../tracker/types.ts'
 import type { Instance } from '../api/types.ts'
-import type { Balance, ExplainReason, Explanation } from '../api/lookups.ts'
+import type { Balance, ExplainReason, Explanation, LookupResult } from '../api/lookups.ts'
 import { compareVersions, versionOf } from '../versions/version.ts'
 import type { LeverMark } from '../api/levers.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
-import { Answer } from './answer.ts'
+import { Answer, NO_OUTLIERS } from './answer.ts'
 import { lowestVersionOf } from './groups.ts'
 
 /** Reasons for instances on nodes that are up. */
@@ -23,7 +25,7 @@ type VisibleReason = Exclude<ExplainReason, 'down' | 'invalid' | 'unauthorized'>
 interface InstanceVerdict {
   readonly instance: Instance
   readonly reason: VisibleReason
-  /** The first of the instances that are chosen instead. */
+  /** The first of the instances that are chosen instead. For the reason `key`, the one that has the key. */
   readonly best?: Instance | undefined
   readonly suspicion?: Suspicion | undefined
 }
@@ -31,22 +33,28 @@ interface InstanceVerdict {
 /**
  * Explains each instance on nodes that are up, in the order in which lookups consider them. Then those on nodes that are
  * down: the given ones, and all that may be stale.
+ *
+ * @param lookUp - also knows the keys that have left a failing instance. Without it, a key goes where its hash says
  */
 export function explainService(
   query: Query,
   index: ServiceIndex,
   calls: Outliers,
   down: Iterable<ServiceEntry>,
+  lookUp?: (query: Query) => LookupResult,
 ): { readonly visible: Explanation[]; readonly hidden: Explanation[] } {
-  const { returned, verdicts } = judgeVisible(query, index, calls)
-  const ofCalls = query.ofCalls && judgeVisible(forCalls(query), index, calls).verdicts
+  const failures = query.balance === 'owner' ? NO_OUTLIERS : calls
+  const { returned, verdicts } = judgeVisible(query, index, failures, lookUp)
+  const ofCalls = query.ofCalls && judgeVisible(forCalls(query), index, failures, lookUp).verdicts
   const hidden = new Map<string, ServiceEntry>()
   for (const entry of down) hidden.set(instanceId(entry), entry)
   for (const [entry] of index.staleInstances.hidden(query.name)) hidden.set(instanceId(entry), entry)
   // During a freeze, lookups may still find an instance whose node is down by now.
   for (const entry of index.entries(query.name)) hidden.delete(instanceId(entry))
   return {
-    visible: verdicts.map((verdict, at) => explainVisible(verdict, ofCalls?.[at] ?? verdict, query, calls)),
+    visible: verdicts.map((verdict, at) =>
+      explainVisible(verdict, ofCalls?.[at] ?? verdict, query, failures),
+    ),
     hidden: [...hidden].map(([id, entry]) => explainHidden(index.instanceOf(entry), returned.has(id))),
   }
 }
@@ -66,6 +74,7 @@ function judgeVisible(
   query: Query,
   index: ServiceIndex,
   calls: Outliers,
+  lookUp: ((query: Query) => LookupResult) | undefined,
 ): { readonly returned: ReadonlySet<string>; readonly verdicts: readonly InstanceVerdict[] } {
   const answer = new Answer(query, index, calls)
   answer.refresh()
@@ -81,7 +90,7 @@ function judgeVisible(
     const best = peers?.best ?? chosen[0]
     const lowest = peers?.lowest ?? lowestVersion
     const verdict = judge(query, entry, versionOf(entry.meta.version), nodes)
-    const suspicion = nodes.suspicionOf(entry.node)
+    const suspicion = query.balance === 'owner' ? undefined : nodes.suspicionOf(entry.node)
     let reason: VisibleReason
     if (verdict === 'state' && entry.meta.state === 'unready' && isOutOfService(entry))
       reason = 'out-of-service'
@@ -89,7 +98,8 @@ function judgeVisible(
     else if (returned.has(instance.id)) reason = 'returned'
     else if (suspicion !== undefined && best !== undefined && nodes.suspicionOf(best.node) === undefined) {
       reason = suspicion === 'flapping' ? 'flapping' : 'suspected'
-    } else if (peersOf !== undefined && peers === undefined)
+    } else if (usesWeights(query) && instance.weight === 0 && (best?.weight ?? 0) > 0) reason = 'weight'
+    else if (peersOf !== undefined && peers === undefined)
       reason = calls.isOutlier(instance.id) ? 'outlier' : 'shift'
     else
       reason =
@@ -98,7 +108,30 @@ function judgeVisible(
           : 'older'
     return { instance, reason, best, suspicion }
   })
-  return { returned, verdicts }
+  const holder = holderOfKey(answer, lookUp)
+  if (holder === undefined) return { returned, verdicts }
+  return { returned: new Set([holder.id]), verdicts: verdicts.map((verdict) => withKey(verdict, holder)) }
+}
+
+/** Undefined if the query has no key, or nothing matches. */
+function holderOfKey(
+  { query, parts, isStale }: Answer,
+  lookUp: ((query: Query) => LookupResult) | undefined,
+): Instance | undefined {
+  if (query.key === undefined) return undefined
+  // A lookup that returns a stale instance would cause an event.
+  const result = isStale ? undefined : lookUp?.(query)
+  return (result?.ok === true ? result : hitOfKey(parts, query.key))?.service
+}
+
+/** Of the instances that share the keys, only one is returned for a given key. */
+function withKey(verdict: InstanceVerdict, holder: Instance): InstanceVerdict {
+  if (verdict.instance.id !== holder.id)
+    return isReturned(verdict) ? { ...verdict, reason: 'key', best: holder } : verdict
+  // An instance that most calls avoid may still have this key.
+  return verdict.reason === 'stale' || verdict.reason === 'loopback'
+    ? verdict
+    : { ...verdict, reason: 'returned' }
 }
 
 const isReturned = ({ reason }: InstanceVerdict): boolean => reason === 'returned' || reason === 'stale'
@@ -216,15 +249,19 @@ const SHARING: Readonly<Record<Balance, string>> = {
   weighted: ' in proportion to its weight',
   'least-pending': ' when no other has fewer calls in flight',
   hash: ' for its share of the keys',
+  owner: ' for the keys that it owns',
   first: ' unless an older registration matches',
 }
 
 /** Why `best` is preferred, although the version of the instance is high enough. */
 function whyNotChosen(instance: Instance, best: Instance, query: Query, calls: Outliers): VisibleReason {
   const isSkippedVersion = query.skipsUnusable && compareVersions(instance.version, best.version) > 0
-  if ((usesWeights(query) || isSkippedVersion) && instance.weight === 0 && best.weight > 0) return 'weight'
+  if (isSkippedVersion && instance.weight === 0 && best.weight > 0) return 'weight'
   return calls.isOutlier(instance.id) ? 'outlier' : 'zone'
 }
+
+const placeOf = ({ version, node, nodeName, address }: Instance): string =>
+  `${version} on ${nodeName || node}${address === undefined ? '' : ` at ${address}`}`
 
 function describe(
   { instance, reason, best, suspicion }: InstanceVerdict,
@@ -234,7 +271,9 @@ function describe(
   const { version, zone, state, metadata } = instance
   switch (reason) {
     case 'returned':
-      return `${subject} is returned${SHARING[query.balance]}`
+      return `${subject} is returned${query.key === undefined ? SHARING[query.balance] : ` for the key ${printValue(query.key)}`}`
+    case 'key':
+      return `${subject} gets other keys: ${printValue(query.key)} goes to ${best === undefined ? 'another instance' : placeOf(best)}`
     case 'stale':
       return `${subject} is ${state === query.state ? 'not ready for the requested capability' : state}${AS_STALE}`
     case 'version':

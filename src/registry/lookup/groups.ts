@@ -28,11 +28,15 @@ export interface Group extends Traits {
 
 export function traitsOf(query: Query, entry: ServiceEntry, nodes: NodeView, calls: Outliers): Traits {
   const { version, weight = SERVICE_DEFAULTS.weight, zone } = entry.meta
-  const verdict = judge(query, entry, versionOf(version), nodes)
+  // All nodes must agree on the owner of a key. So it does not matter whether this node can reach an instance, suspects
+  // its node, or has seen it fail.
+  const isOwner = query.balance === 'owner'
+  const judged = judge(query, entry, versionOf(version), nodes)
+  const verdict = isOwner && judged === 'loopback' ? 'eligible' : judged
   const matches = verdict === 'eligible'
-  const isTrusted = matches && nodes.suspicionOf(entry.node) === undefined
+  const isTrusted = matches && (isOwner || nodes.suspicionOf(entry.node) === undefined)
   const hasWeight = weight > 0
-  const isOutlier = matches && calls.outliers > 0 && calls.isOutlier(instanceId(entry))
+  const isOutlier = matches && !isOwner && calls.outliers > 0 && calls.isOutlier(instanceId(entry))
   const isNear = zone === query.zone
   const levers = entry.levers?.filter(({ shift }) => shift !== undefined) ?? NO_MARKS
   const flags = +isTrusted + 2 * +hasWeight + 4 * +isOutlier + 8 * +isNear
@@ -53,14 +57,14 @@ export const allMatching = (groups: readonly Group[]): readonly Part<Group>[] =>
   asPart(groups.filter(matches))
 
 /**
- * Narrows the matching groups down to those that get calls: by version, weight, outliers and zone. Instances on suspected
+ * Narrows the matching groups down to those that get calls: by weight, version, outliers and zone. Instances on suspected
  * nodes count only when there are no others, of any version: an answer is more important than a newer version.
  */
 export function narrow(query: Query, groups: readonly Group[]): readonly Part<Group>[] {
-  const usable = usableOf(groups)
+  const usable = usableOf(query, groups)
   if (!usable.some(isShifted)) return asPart(choose(query, withVersions(query, usable)))
   // Each part is narrowed down by itself. A part whose calls all fail loses its share.
-  return divide(withoutOutliers(withoutZeroShare(usable, itself)), itself).map(({ items, share }) => ({
+  return divide(withoutOutliers(usable), itself).map(({ items, share }) => ({
     items: choose(query, withVersions(query, items)),
     share,
   }))
@@ -68,17 +72,20 @@ export function narrow(query: Query, groups: readonly Group[]): readonly Part<Gr
 
 /** The lowest version that may get calls, without a lever `shift`. Undefined when nothing matches. */
 export const lowestVersionOf = (query: Query, groups: readonly Group[]): string | undefined =>
-  withVersions(query, usableOf(groups)).at(-1)?.version
+  withVersions(query, usableOf(query, groups)).at(-1)?.version
 
 const matches = ({ verdict }: Group): boolean => verdict === 'eligible'
 const itself = (group: Group): Group => group
 const asPart = (items: readonly Group[]): Part<Group>[] => (items.length === 0 ? [] : [{ items, share: 1 }])
 
 /** Highest version first. */
-const usableOf = (groups: readonly Group[]): readonly Group[] =>
-  prefer(groups.filter(matches), ({ isTrusted }) => isTrusted).toSorted((a, b) =>
+function usableOf(query: Query, groups: readonly Group[]): readonly Group[] {
+  const trusted = prefer(groups.filter(matches), ({ isTrusted }) => isTrusted)
+  const wanted = withoutZeroShare(trusted, itself)
+  return (usesWeights(query) ? withWeight(wanted) : wanted).toSorted((a, b) =>
     compareVersions(b.version, a.version),
   )
+}
 
 /**
  * Keeps the versions that get calls. The groups must be sorted, the highest version first. With `skipsUnusable`, only
@@ -104,10 +111,10 @@ function shareOf(part: readonly Group[], all: readonly Group[]): number {
   return total === 0 ? sizeOf(part) / sizeOf(all) : weightOf(part) / total
 }
 
-/** Narrows groups down: by weight first, then outliers, then zone. */
+/** Narrows groups down: by outliers first, then by zone. */
 function choose(query: Query, groups: readonly Group[]): readonly Group[] {
   const { zone, minZoneInstances } = query
-  const usable = withoutOutliers(usesWeights(query) ? withWeight(groups) : groups)
+  const usable = withoutOutliers(groups)
   return zone === undefined ? usable : prefer(usable, ({ isNear }) => isNear, minZoneInstances)
 }
 

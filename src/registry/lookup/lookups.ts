@@ -2,7 +2,7 @@ import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import type { RollcallError } from '../../base/errors.ts'
 import type { Random } from '../../base/time/clock.ts'
-import { checkOptions } from '../../base/validation.ts'
+import { argumentError, checkOptions } from '../../base/validation.ts'
 import type { Instance, ServiceRef } from '../api/types.ts'
 import type {
   Explanation,
@@ -15,9 +15,18 @@ import type {
 } from '../api/lookups.ts'
 import { ServiceView } from './service-view.ts'
 import { CachedResolver, type CachedResolverOptions } from './cached-resolver.ts'
+import { Joining } from './joining.ts'
 import { newLookupCounts, type LookupCounts } from './lookup-counts.ts'
 import { MissReasons } from './miss-reasons.ts'
-import { checkName, FILTER_FIELDS, nameOf, PRESENT_FIELDS, readQuery, type QueryContext } from './query.ts'
+import {
+  checkName,
+  FILTER_FIELDS,
+  LOOKUP_FIELDS,
+  nameOf,
+  PRESENT_FIELDS,
+  readQuery,
+  type QueryContext,
+} from './query.ts'
 import { ResolverCounts } from './resolver-counts.ts'
 import type { CallSelector } from './selector.ts'
 import { SelectorPool } from './selector-pool.ts'
@@ -32,7 +41,10 @@ import type { ServiceIndex } from '../state/service-index.ts'
 import type { Observer, Step } from '../state/steps.ts'
 import { explainInvalid, explainRefused, explainService, withFreeze } from './explain.ts'
 
-export interface LookupsParts extends Pick<RegistryNode, 'tracker' | 'clock' | 'thaw'> {
+export interface LookupsParts extends Pick<
+  RegistryNode,
+  'tracker' | 'clock' | 'thaw' | 'readiness' | 'catchingUp'
+> {
   readonly index: ServiceIndex
   /** See `Snapshot.epoch`. */
   readonly epoch: string
@@ -41,8 +53,6 @@ export interface LookupsParts extends Pick<RegistryNode, 'tracker' | 'clock' | '
   readonly overrides: Pick<Overrides, 'freeze'>
   readonly random: Random
   readonly queries: QueryContext
-  /** Undefined if this node has joined its cluster. */
-  readonly whyNotJoined: () => string | undefined
 }
 
 const WAIT_FIELDS = [...PRESENT_FIELDS, 'signal', 'timeoutMs'] as const
@@ -51,6 +61,7 @@ const RESOLVER_FIELDS = [...FILTER_FIELDS, 'ttlMs', 'requirement'] as const
 /** Answers every kind of lookup. What each method does, and its errors, are documented at the `Registry` method of the same name. */
 export class Lookups implements Observer {
   readonly counts: LookupCounts = newLookupCounts()
+  readonly joining: Joining
   readonly #parts: LookupsParts
   readonly #pool: SelectorPool
   readonly #waiters: Waiters
@@ -61,7 +72,9 @@ export class Lookups implements Observer {
   constructor(parts: LookupsParts) {
     const { thaw, index, clock, random, queries, calls } = parts
     this.#parts = parts
-    this.#pool = new SelectorPool(index, queries, random, calls, this.counts, () => thaw.isBehind)
+    this.joining = new Joining(parts)
+    const mayLack = (): boolean => thaw.isBehind || this.joining.isJoining
+    this.#pool = new SelectorPool(index, queries, random, calls, this.counts, mayLack)
     this.#waiters = new Waiters(clock)
     this.#missReasons = new MissReasons(parts)
   }
@@ -89,6 +102,20 @@ export class Lookups implements Observer {
     tried?: readonly Pick<Instance, 'id'>[],
   ): ServicePick<S> {
     return this.#pool.acquire(service, requirement, options, tried) as ServicePick<S>
+  }
+
+  owns(service: ServiceRef, requirement: string | undefined, options: LookupOptions): boolean {
+    checkOptions(options, LOOKUP_FIELDS)
+    const { balance = 'owner' } = options
+    if (balance !== 'owner')
+      throw argumentError(
+        'The option balance',
+        balance,
+        "must be 'owner' or left out, because callers agree on a key only with that balance",
+      )
+    const { tracker } = this.#parts
+    const result = this.#pool.lookup(service, requirement, { ...options, balance })
+    return result.ok && result.service.node === tracker.id && !tracker.closed && !this.joining.isJoining
   }
 
   /** The same object for the same lookup, as a rule. */
@@ -137,7 +164,7 @@ export class Lookups implements Observer {
 
   whyMissed(service: ServiceRef, requirement?: string, options?: LookupOptions): string[] {
     const texts = this.#missReasons.of(this.#pool.queryOf(service, requirement, options))
-    const notJoined = this.#parts.whyNotJoined()
+    const notJoined = this.#parts.readiness.whyNotJoined()
     return notJoined === undefined ? texts : [`This node has not joined its cluster: ${notJoined}`, ...texts]
   }
 
@@ -154,7 +181,7 @@ export class Lookups implements Observer {
     const { queries, tracker, index, calls, authorizer, overrides } = this.#parts
     const query = readQuery(queries, service, requirement, options)
     const down = tracker.hidden(SERVICE_TOPIC, query.name).flatMap(validOf)
-    const { visible, hidden } = explainService(query, index, calls, down)
+    const { visible, hidden } = explainService(query, index, calls, down, (each) => this.#pool.peek(each))
     const entries = tracker.getByKey(SERVICE_TOPIC, query.name)
     const refused = entries.filter((entry) => authorizer.isRefused(entry)).flatMap(validOf)
     return [
@@ -198,6 +225,7 @@ export class Lookups implements Observer {
 
   rejectWaiters(reason: RollcallError): void {
     this.#waiters.rejectAll(reason)
+    this.joining.close()
   }
 }
 

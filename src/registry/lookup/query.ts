@@ -1,3 +1,4 @@
+import type { NodeId } from '../../core/frame.ts'
 import { labelFault } from '../../core/name.ts'
 import { argumentError, checkOptions, MAX_TIMER_MS } from '../../base/validation.ts'
 import { isDefinition, refuseLookalike } from '../definition/definition.ts'
@@ -9,6 +10,7 @@ import type { MetadataSchema, ServiceRef } from '../api/types.ts'
 import type { Requirement, Requirements } from '../versions/requirement.ts'
 import { functionNameFault, MAX_NAME_BYTES, numberFault, stateFault } from '../definition/validation.ts'
 import type { Fault } from '../definition/validation.ts'
+import { usesKey } from '../balance/balancer.ts'
 import { failingField, filterFault, readFilter, type MetadataRules } from './metadata-filter.ts'
 import type { Balance, LookupOptions, PrereleasePolicy, StalePolicy, VersionPolicy } from '../api/lookups.ts'
 import type { SemVer } from '../versions/version.ts'
@@ -42,7 +44,7 @@ export interface Query extends VersionRules {
   /** The rules of `acquire`. Undefined if they are those of a plain lookup. */
   readonly ofCalls: VersionRules | undefined
   readonly balance: Balance
-  /** Default key for the balance `hash`. */
+  /** Default key for the balances `hash` and `owner`. */
   readonly key: string | undefined
   readonly stale: StalePolicy
   /** 0 unless `stale` is `keep-last`. */
@@ -74,7 +76,15 @@ export const LOOKUP_FIELDS = [...PRESENT_FIELDS, ...STALE_FIELDS] as const
 
 const POLICIES: readonly PrereleasePolicy[] = ['include', 'exclude']
 const VERSIONS: readonly VersionPolicy[] = ['highest', 'all']
-const BALANCES: readonly Balance[] = ['round-robin', 'random', 'weighted', 'least-pending', 'hash', 'first']
+export const BALANCES: readonly Balance[] = [
+  'round-robin',
+  'random',
+  'weighted',
+  'least-pending',
+  'hash',
+  'owner',
+  'first',
+]
 export const STALE_POLICIES: readonly StalePolicy[] = ['fail-closed', 'keep-last']
 const NO_OPTIONS: LookupOptions = Object.freeze({})
 
@@ -85,17 +95,27 @@ export const LOOKUP_DEFAULTS = {
   minZoneInstances: 1,
 } as const satisfies LookupOptions
 
+/** If the highest version took all keys, nearly all of them would move at once in the middle of each rollout. */
+export const defaultVersions = ({ balance, minShare }: LookupOptions): VersionPolicy =>
+  usesKey(balance) && minShare === undefined ? 'all' : LOOKUP_DEFAULTS.versions
+
+/** Which instances are stale depends on what one node has seen, so they own no keys. */
+export const defaultStale = ({ balance }: LookupOptions, context: QueryContext): StalePolicy =>
+  balance === 'owner' ? 'fail-closed' : context.stale
+
 /** With this share, an instance of a new version gets at most twice its usual load. */
 const SAFE_MIN_SHARE = 0.5
 
 /** Calls use lower versions too, unless the program forbids that. A plain lookup does so only if the program asks for it. */
 function versionRulesOf(
+  balance: Balance,
   versions: VersionPolicy,
   minShare: number | undefined,
   { safeRollouts }: QueryContext,
 ): VersionRules & Pick<Query, 'ofCalls'> {
   const plain = { minShare: minShare ?? 0, skipsUnusable: false }
-  if (safeRollouts === false || versions === 'all') return { ...plain, ofCalls: undefined }
+  if (safeRollouts === false || versions === 'all' || balance === 'owner')
+    return { ...plain, ofCalls: undefined }
   const safe = { minShare: minShare ?? SAFE_MIN_SHARE, skipsUnusable: true }
   return safeRollouts === true || plain.minShare > 0
     ? { ...safe, ofCalls: undefined }
@@ -106,7 +126,7 @@ function versionRulesOf(
 export const forCalls = (query: Query): Query =>
   query.ofCalls === undefined ? query : { ...query, ...query.ofCalls, ofCalls: undefined }
 
-export const usesWeights = ({ balance }: Query): boolean => balance === 'weighted' || balance === 'hash'
+export const usesWeights = ({ balance }: Query): boolean => balance === 'weighted' || usesKey(balance)
 
 /** The name of a service. Anything else is returned as it is, for the error message. */
 export const nameOf = (service: ServiceRef): string =>
@@ -145,11 +165,11 @@ export function readQuery(
     capability,
     metadata,
     prerelease = context.prerelease,
-    versions = LOOKUP_DEFAULTS.versions,
+    versions = defaultVersions(options),
     minShare,
     balance = LOOKUP_DEFAULTS.balance,
     key,
-    stale = context.stale,
+    stale = defaultStale(options, context),
     maxStaleMs,
   } = options
   const faults = {
@@ -172,7 +192,7 @@ export function readQuery(
     maxStaleMs: maxStaleMs === undefined ? undefined : maxStaleFault(stale, maxStaleMs),
   }
   for (const option of LOOKUP_FIELDS) {
-    const fault = faults[option]
+    const fault = faults[option] ?? (balance === 'owner' ? ownerFault(option, options[option]) : undefined)
     if (fault !== undefined) throw argumentError(`The option ${option}`, options[option], fault)
   }
   const text = requirementOf(service, given)
@@ -192,7 +212,7 @@ export function readQuery(
     prerelease,
     versions,
     givenMinShare: minShare,
-    ...versionRulesOf(versions, minShare, context),
+    ...versionRulesOf(balance, versions, minShare, context),
     balance,
     key,
     stale,
@@ -202,11 +222,23 @@ export function readQuery(
 
 /** Why this balance does not accept this key; undefined when it does. */
 export function keyFault(balance: Balance, key: unknown): Fault {
-  if (balance !== 'hash')
-    return key === undefined ? undefined : "must be left out: it works with the balance 'hash' only"
+  if (!usesKey(balance))
+    return key === undefined
+      ? undefined
+      : "must be left out: it works with the balances 'hash' and 'owner' only"
   return typeof key === 'string' && key !== ''
     ? undefined
-    : "must be a non-empty string, because the balance is 'hash'"
+    : `must be a non-empty string, because the balance is '${balance}'`
+}
+
+function ownerFault(option: keyof LookupOptions, value: unknown): Fault {
+  const isRefused =
+    option === 'stale'
+      ? value === 'keep-last'
+      : (option === 'zone' || option === 'minShare') && value !== undefined
+  return isRefused
+    ? "must be left out: with the balance 'owner', all callers must choose the same instance for a key"
+    : undefined
 }
 
 const minZoneFault = (min: number): Fault =>
@@ -254,6 +286,9 @@ export function judge(query: Query, entry: ServiceEntry, version: SemVer, nodes:
   const metadata = metadataOf(entry.meta)
   if (query.schema !== undefined && metadataFault(query.schema, metadata) !== undefined) return 'schema'
   if (query.metadata !== undefined && failingField(query.metadata, metadata) !== undefined) return 'metadata'
-  if (nodes.isOnOtherHost(entry.node) && isLocalAddress(entry.meta.address)) return 'loopback'
-  return 'eligible'
+  return isOutOfReach(entry.node, entry.meta.address, nodes) ? 'loopback' : 'eligible'
 }
+
+/** Whether the address of an instance on this node would lead a caller to another machine than that of the instance. */
+export const isOutOfReach = (node: NodeId, address: string | undefined, nodes: NodeView): boolean =>
+  nodes.isOnOtherHost(node) && isLocalAddress(address)

@@ -4,9 +4,18 @@ import type { CallTracker } from '../balance/call-tracker.ts'
 import { isRecord } from '../../base/validation.ts'
 import { GenerationCache } from '../versions/generation-cache.ts'
 import { instanceId, type ServiceEntry } from '../definition/instance.ts'
-import type { LookupCounts } from './lookup-counts.ts'
+import { newLookupCounts, type LookupCounts } from './lookup-counts.ts'
 import { filterKey, isSameFilter } from './metadata-filter.ts'
-import { LOOKUP_DEFAULTS, LOOKUP_FIELDS, nameOf, readQuery, requirementOf, schemaOf } from './query.ts'
+import {
+  defaultStale,
+  defaultVersions,
+  LOOKUP_DEFAULTS,
+  LOOKUP_FIELDS,
+  nameOf,
+  readQuery,
+  requirementOf,
+  schemaOf,
+} from './query.ts'
 import type { Query, QueryContext } from './query.ts'
 import { Selector } from './selector.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
@@ -118,6 +127,11 @@ export class SelectorPool {
     return this.#make(readQuery(this.#context, service, requirement, options))
   }
 
+  /** The result of a lookup that the metrics do not count. */
+  peek(query: Query): LookupResult {
+    return this.#make(query, newLookupCounts()).next()
+  }
+
   /** Removes what is cached for instances and services that are gone. */
   forget(steps: readonly Step[]): void {
     if (this.#calls.size === 0 && this.#byName.size === 0) return
@@ -138,8 +152,8 @@ export class SelectorPool {
     return this.#index.get(name) !== undefined || this.#index.staleInstances.has(name)
   }
 
-  #make(query: Query): Selector {
-    return new Selector(query, this.#index, this.#random, this.#calls, this.#counts, this.#isBehind)
+  #make(query: Query, counts = this.#counts): Selector {
+    return new Selector(query, this.#index, this.#random, this.#calls, counts, this.#isBehind)
   }
 
   #find(
@@ -203,10 +217,10 @@ function isSameQuery(query: Query, options: LookupOptions = NO_OPTIONS, context:
     query.minZoneInstances === (options.minZoneInstances ?? LOOKUP_DEFAULTS.minZoneInstances) &&
     query.prerelease === (options.prerelease ?? context.prerelease) &&
     isSameFilter(query.metadata, options.metadata) &&
-    query.versions === (options.versions ?? LOOKUP_DEFAULTS.versions) &&
+    query.versions === (options.versions ?? defaultVersions(options)) &&
     query.givenMinShare === options.minShare &&
     query.balance === (options.balance ?? LOOKUP_DEFAULTS.balance) &&
-    query.stale === (options.stale ?? context.stale) &&
+    query.stale === (options.stale ?? defaultStale(options, context)) &&
     keepsFor(query, options.maxStaleMs, context)
   )
 }

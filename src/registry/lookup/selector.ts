@@ -1,18 +1,18 @@
 import { BlockList } from '../../base/block-list.ts'
 import type { Random } from '../../base/time/clock.ts'
 import { AcquiredPick } from '../balance/pick.ts'
-import type { Balancer, Edited, Hits } from '../balance/balancer.ts'
+import { usesKey, type Balancer, type Edited, type Hits } from '../balance/balancer.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'
 import { createBalancer } from '../balance/create-balancer.ts'
 import { Shifted } from '../balance/shifted.ts'
 import { argumentError, isRecord } from '../../base/validation.ts'
 import type { LookupCounts } from './lookup-counts.ts'
-import { forCalls, keyFault } from './query.ts'
+import { forCalls, isOutOfReach, keyFault } from './query.ts'
 import type { Query } from './query.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import type { Instance } from '../api/types.ts'
 import type { LookupHit, LookupMiss, LookupResult, ServicePick, ServiceSelector } from '../api/lookups.ts'
-import { Answer, asDegraded } from './answer.ts'
+import { Answer, asDegraded, NO_INSTANCE } from './answer.ts'
 import { Detour } from './detour.ts'
 import { lowestVersionOf } from './groups.ts'
 import { compareVersions } from '../versions/version.ts'
@@ -75,27 +75,40 @@ export class Selector implements ServiceSelector {
   }
 
   next(key: string | undefined = this.query.key): LookupResult {
-    if (key !== undefined || this.query.balance === 'hash') this.#checkKey(key)
+    if (key !== undefined || usesKey(this.query.balance)) this.#checkKey(key)
     // Stale instances expire, so each call has to check them.
     if (this.#edition !== this.#index.edition || this.#isStale) this.#refresh()
     const hits = this.#hits
-    if (hits.length === 0) {
-      this.#counts[this.#miss.error]++
-      // Right after a pause of the process, this node is behind, but the index learns that only from a timer. A miss
-      // asks directly, so that it is flagged as degraded at once. A hit does not, because reading the clock would slow
-      // each lookup.
-      return this.#isBehind() ? asDegraded(this.#miss) : this.#miss
-    }
+    if (hits.length === 0) return this.#missed(this.#miss)
+    if (key !== undefined && this.query.balance === 'owner') return this.#ownerOf(key)
     if (this.#isStale) this.#counts.stale++
     else this.#counts.found++
     const moved = key === undefined ? undefined : this.#nextOfMoved(key)
     if (moved !== undefined) return moved
-    const hit =
-      this.#shifted === undefined
-        ? hits.at(this.#balancer.pick(hits, key ?? ''))
-        : this.#shifted.pick(key ?? '')
+    const hit = this.#pick(key ?? '')
     if (hit === undefined) return this.#miss
     return this.#calls.shares.reductions > 0 ? this.#applyShare(hit, key) : hit
+  }
+
+  #pick(key: string): LookupHit | undefined {
+    const hits = this.#hits
+    return this.#shifted === undefined ? hits.at(this.#balancer.pick(hits, key)) : this.#shifted.pick(key)
+  }
+
+  #missed(miss: LookupMiss): LookupMiss {
+    this.#counts[miss.error]++
+    // The index does not know that this node is joining, and learns of a pause of the process only from a timer. So a
+    // miss asks directly. A hit does not, because reading the clock would slow each lookup.
+    return this.#index.nodes.isDegraded || this.#isBehind() ? asDegraded(miss) : miss
+  }
+
+  /** An owner that this host cannot reach is a miss, because the nodes on its own host still send it the key. */
+  #ownerOf(key: string): LookupResult {
+    const hit = this.#pick(key)
+    if (hit === undefined || isOutOfReach(hit.service.node, hit.service.address, this.#index.nodes))
+      return this.#missed(NO_INSTANCE)
+    this.#counts.found++
+    return hit
   }
 
   /** Returns another instance if this one has a reduced share, and the call is not part of it. */
@@ -135,10 +148,8 @@ export class Selector implements ServiceSelector {
 
   /** The first half of `acquire`. It counts no call as in flight, so its result may stay unused. */
   choose(key: string | undefined, tried?: readonly string[]): LookupResult {
-    return (
-      (tried === undefined || tried.length === 0 ? undefined : this.#nextUntried(key, tried)) ??
-      this.next(key)
-    )
+    if (tried === undefined || tried.length === 0 || this.query.balance === 'owner') return this.next(key)
+    return this.#nextUntried(key, tried) ?? this.next(key)
   }
 
   /** The second half of `acquire`. */
@@ -149,7 +160,10 @@ export class Selector implements ServiceSelector {
   /** The instances that can take any call without a key now, by id. The same map until they change. */
   takers(): ReadonlyMap<string, LookupHit> {
     if (this.#edition !== this.#index.edition || this.#isStale) this.#refresh()
-    const reduced = this.#isStale ? undefined : this.#calls.shares.reducedOf(this.query.name)
+    const reduced =
+      this.#isStale || this.query.balance === 'owner'
+        ? undefined
+        : this.#calls.shares.reducedOf(this.query.name)
     return (reduced === undefined ? this.#answer : this.#detour.answerWithout(reduced)).hitsById
   }
 

@@ -105,7 +105,10 @@ describe('the failures of one hash key move only that key', () => {
 
   test('but five keys in a row make an outlier', async () => {
     const { call, outliers } = await setUp([OLD, NEW])
-    for (let user = 0; user < 5; user++) call(1, secondIsBroken, `user ${user}`)
+    for (let user = 0, failures = 0; failures < 5; user++) {
+      expect(outliers()).toBe(0)
+      failures += call(1, secondIsBroken, `user ${user}`)[1]!
+    }
     expect(outliers()).toBe(1)
   })
 

@@ -432,7 +432,7 @@ test.each([
   ['two versions', fleet(0, 2).concat(OLD, OLD)],
 ])('two flaky hash keys at one instance move no other key, with %s', async (_, versions) => {
   const { call, clock } = await setUp(versions)
-  const users = Array.from({ length: 20 }, (_, user) => `user ${user}`)
+  const users = Array.from({ length: 10 * versions.length }, (_, user) => `user ${user}`)
   const homes = (keys: string[]) => keys.map((key) => call(1, works, key)[0])
   const before = homes(users)
   const flaky = users.filter((_, at) => before[at] === 1).slice(0, 2)
@@ -470,35 +470,37 @@ describe.each([1, 2, 3, 4, 5])(
     async function withBadRelease() {
       const { call, clock } = await setUp(fleet(2, 2))
       const random = new SeededRandom(seed)
-      /** Makes 40 calls a second. Returns how many have failed, and the part that the release got. */
-      return async (seconds: number, isBad: boolean) => {
-        let [failures, atRelease] = [0, 0]
+      /** Makes 40 calls a second. Returns how many have failed. */
+      const run = async (seconds: number, isBad: boolean) => {
+        let failures = 0
         for (let done = 0; done < 40 * seconds; done++) {
           const user = Math.floor(random.next() * 50)
           const answer = (at: number): End => {
             const fails = isBad && at >= 2 && user % 4 === 1
             failures += +fails
-            atRelease += +(at >= 2)
             return fails ? 'error' : 'ok'
           }
           call(1, answer, `user ${seed} ${user}`)
           await clock.advance(25)
         }
-        return { failures, part: atRelease / (40 * seconds) }
+        return { failures }
       }
+      const homes = () => Array.from({ length: 50 }, (_, user) => call(1, works, `user ${seed} ${user}`))
+      return { run, homes }
     }
 
     test('does not win them back through the keys that work', async () => {
-      const run = await withBadRelease()
+      const { run } = await withBadRelease()
       // If each of these keys had to move alone, over 200 calls would fail.
       expect((await run(180, true)).failures).toBeLessThan(100)
     })
 
     test('gets them back once it works', async () => {
-      const run = await withBadRelease()
+      const { run, homes } = await withBadRelease()
+      const before = homes()
       await run(60, true)
       await run(240, false)
-      expect((await run(10, false)).part).toBe(1)
+      expect(homes()).toEqual(before)
     })
   },
 )

@@ -1,4 +1,4 @@
-import { createRegistry, type Balance, type ServicePick } from '../../../src/index.ts'
+import { createRegistry, type Balance, type ServicePick, type VersionPolicy } from '../../../src/index.ts'
 import { MemoryNetwork, memoryTransport, SeededRandom, VirtualClock } from '../../../src/testing/index.ts'
 import { NEW, type Story } from './stories.ts'
 
@@ -14,6 +14,7 @@ const LOAD_CALLS = 100
 interface Setup {
   readonly safeRollouts: boolean
   readonly balance: Balance
+  readonly versions?: VersionPolicy
   readonly gapMs: number
   readonly seed: number
 }
@@ -26,7 +27,8 @@ interface Figures {
 }
 
 /** Plays a story on virtual time. HTTP needs real time, so this reports to the registry as `rollcall/fetch` does. */
-export async function play(story: Story, { safeRollouts, balance, gapMs, seed }: Setup): Promise<Figures> {
+export async function play(story: Story, setup: Setup): Promise<Figures> {
+  const { safeRollouts, balance, gapMs, seed } = setup
   const { versions, badUser, outageMs = 0 } = story
   const [clock, random] = [new VirtualClock(), new SeededRandom(seed)]
   const figures = { failed: 0, load: 0, warnings: 0 }
@@ -40,7 +42,7 @@ export async function play(story: Story, { safeRollouts, balance, gapMs, seed }:
     logger,
     safeRollouts,
   })
-  const selector = registry.select('Web', '~> 1.0', { balance })
+  const selector = registry.select('Web', '~> 1.0', { balance, versions: setup.versions })
   const acquire = (user: string): ServicePick => selector.acquire(balance === 'hash' ? user : undefined)
   const freeAt = versions.map(() => 0)
   const chosen: number[] = []

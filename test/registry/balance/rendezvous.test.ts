@@ -197,7 +197,7 @@ describe('lookups by key', () => {
       refused(() => selector.next(''), '""')
       refused(() => selector.next(7 as unknown as string), '7')
       refused(() => registry.pool.lookup(name, undefined, { balance: 'hash' }), 'undefined')
-      refused(() => registry.pool.select(name, undefined, undefined).next('k'), "'hash' only")
+      refused(() => registry.pool.select(name, undefined, undefined).next('k'), "'hash' and 'owner' only")
     }
     // The key of an earlier lookup is not reused.
     registry.pool.lookup('s', undefined, { balance: 'hash', key: 'k' })

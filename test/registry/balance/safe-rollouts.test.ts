@@ -103,7 +103,7 @@ test.each([
 )
 
 test('without the option, the highest version keeps all lookups', async () => {
-  const { chosen, eject } = await setUp(['1.0.0', '1.0.0', { version: '1.0.1', weight: 0 }], {
+  const { chosen, eject } = await setUp(['1.0.0', '1.0.0', { version: '1.0.1', weight: 0.1 }], {
     safeRollouts: undefined,
   })
   eject(2)

@@ -42,9 +42,27 @@ describe('turns', () => {
     [[3], 'aaa'],
     [[4, 3, 2, 1], 'abcabdacba'],
   ])('%j: %s', (weights, expected) => {
-    expect(sequence(weights, expected.length)).toBe(expected)
-    expect(sequence(weights, expected.length * 3)).toBe(expected.repeat(3))
+    // It starts at the first turn of a, which the first random number draws.
+    const start = expected.indexOf('a')
+    const cycle = expected.slice(start) + expected.slice(0, start)
+    expect(sequence(weights, expected.length * 3)).toBe(cycle.repeat(3))
   })
+
+  test.each([[[5, 95]], [[1, 11, 11, 11, 11, 11, 11, 11, 11, 11]], [[1, 1, 1]], [[30, 1, 69]]])(
+    'the first picks of new balancers follow the weights %j',
+    (weights) => {
+      const [random, hits] = [new SeededRandom(1), found(weights)]
+      const starts = Array.from({ length: 10_000 }, () => draw(new Weighted(random), hits, 5))
+      const total = weights.reduce((sum, each) => sum + each)
+      for (const [at, weight] of weights.entries()) {
+        const { id } = hits[at].service
+        const expected = (10_000 * weight) / total
+        const first = count(starts.map((start) => start[0]).join(''), id)
+        expect(Math.abs(first - expected)).toBeLessThan(4 * Math.sqrt(expected))
+        expect(Math.abs(count(starts.join(''), id) / 5 - expected)).toBeLessThan(0.2 * expected)
+      }
+    },
+  )
 
   test.each([
     [[5, 1, 1], 0.1],

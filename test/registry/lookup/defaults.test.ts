@@ -26,7 +26,8 @@ async function setUp(instances: string[], options = {}) {
       pick.report(pick.service?.metadata['at'] === broken ? 'error' : 'ok')
       return pick.service
     })
-  const texts = () => registry.explain('Web').map(({ text }) => text.replace(/ on \S+/, ''))
+  const texts = (lookup = {}) =>
+    registry.explain('Web', undefined, lookup).map(({ text }) => text.replace(/ on \S+/, ''))
   return { registry, handles, lookups, calls, texts }
 }
 
@@ -69,7 +70,7 @@ describe('which versions are chosen', () => {
     expect(acquired.size).toBe(2)
   })
 
-  test.each([{}, { balance: 'hash', key: 'ann' }])(
+  test.each([{}, { balance: 'hash', key: 'ann', versions: 'highest' }])(
     'calls with %j leave a broken version, and lookups stay with it',
     async (lookup) => {
       const { lookups, calls } = await setUp(['1.0.0', '1.0.1'])
@@ -80,7 +81,7 @@ describe('which versions are chosen', () => {
 
   test('a lookup follows a hash key that calls have moved within the highest version', async () => {
     const { lookups, calls } = await setUp(['1.0.0', '1.0.1', '1.0.1'])
-    const lookup = { balance: 'hash', key: 'ann' }
+    const lookup = { balance: 'hash', key: 'ann', versions: 'highest' }
     const usual = lookups(lookup).indexOf(100)
     calls(lookup, usual)
     expect(lookups(lookup)[3 - usual]).toBe(100)
@@ -107,7 +108,6 @@ describe('weights', () => {
 
   test.each([
     { instances: ['1.0.0 95', '1.1.0 5'], loads: [95, 5] },
-    { instances: ['1.0.0 95', '1.1.0 0'], loads: [100, 0] },
     { instances: ['1.0.0 1', '1.0.0 1', '1.1.0 2'], loads: [0, 0, 100] },
     { instances: ['1.0.0 0.1', '1.0.0 0.2', '1.1.0 0.3'], loads: [0, 0, 100] },
     { instances: ['1.0.0 0', '1.1.0 0'], loads: [0, 100] },
@@ -116,6 +116,44 @@ describe('weights', () => {
     const { lookups, calls } = await setUp(instances)
     expect(calls()).toEqual(loads)
     expect(lookups().at(-1)).toBe(100)
+  })
+
+  test.each([undefined, true, false])(
+    'of 0 get nothing, also at the highest version, with safeRollouts %s',
+    async (safeRollouts) => {
+      const { lookups, calls, texts, handles } = await setUp(['1.0.0 95', '1.1.0 0'], { safeRollouts })
+      const keyed = ['hash', 'owner'].map((balance) => ({ balance, key: 'ann', versions: 'highest' }))
+      for (const lookup of [{}, { minShare: 0 }, ...keyed])
+        expect([lookups(lookup), calls(lookup)]).toEqual(Array(2).fill([100, 0]))
+      expect(texts()[0]).toBe('Web 1.1.0 matches, but its weight is 0, and others have more')
+      handles[0].unregister()
+      expect([lookups(), calls()]).toEqual(Array(2).fill([0, 100]))
+    },
+  )
+
+  test('of 0 get no share of a lever shift, unless the others are at 0 %', async () => {
+    const { registry, lookups, calls } = await setUp(['1.0.0', '1.1.0 0'])
+    registry.levers.pull({
+      kind: 'shift',
+      service: 'Web',
+      version: '1.1.0',
+      percent: 10,
+      forMs: 60_000,
+      scope: 'node',
+      reason: 'canary',
+    })
+    expect([lookups(), calls()]).toEqual(Array(2).fill([100, 0]))
+    expect(registry.explain('Web').map(({ reason }) => reason)).toEqual(['weight', 'returned'])
+    registry.levers.pull({
+      kind: 'shift',
+      service: 'Web',
+      version: '1.0.0',
+      percent: 0,
+      forMs: 60_000,
+      scope: 'node',
+      reason: 'broken',
+    })
+    expect([lookups(), calls()]).toEqual(Array(2).fill([0, 100]))
   })
 
   test('a canary of a large service gets all calls from half of the weight on, and loses them again', async () => {
@@ -140,7 +178,9 @@ describe('explain', () => {
 
   test('says why calls skip an instance that lookups return', async () => {
     const { handles, calls, texts } = await setUp(['1.0.0', '1.1.0 0'])
-    expect(texts()[0]).toMatch(/is returned.*\. Calls and acquire skip it: it matches, but its weight is 0/)
+    expect(texts({ balance: 'random' })[0]).toMatch(
+      /is returned.*\. Calls and acquire skip it: it matches, but its weight is 0/,
+    )
     handles[1].update({ weight: 1 })
     expect(texts().join()).not.toContain('Calls')
     calls({}, 1)

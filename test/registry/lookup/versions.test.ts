@@ -54,7 +54,7 @@ describe('versions and minShare', () => {
     const reasons = (options: LookupOptions) =>
       registry.explain(registry.pool.select('s', undefined, options).query).map(({ reason }) => reason)
     expect(reasons({ minShare: 0.6 })).toEqual(['returned', 'returned', 'weight'])
-    expect(reasons({ minShare: 0.5 })).toEqual(['returned', 'older', 'older'])
+    expect(reasons({ minShare: 0.5 })).toEqual(['returned', 'older', 'weight'])
   })
 
   test.each([

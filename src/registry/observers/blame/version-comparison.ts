@@ -81,7 +81,9 @@ export class VersionComparison {
     if (own.failures + +isAvoided <= MIN_FAILURES || result.at - from.at < BURST_MS) return undefined
     // The time-outs of a short stall arrive when it is over, and the peer has only had calls since then.
     if (!isTotal && result.begun <= from.order) return undefined
-    const better = this.#peers(from, false).find(
+    // If only one key fails, the key may be at fault. Then it proves nothing that a peer serves other keys.
+    const key = result.key !== undefined && calls.failsOnly(result.key, from) ? result.key : undefined
+    const better = this.#peers(from, false, key).find(
       ({ peer, peerVersion }) =>
         isClearlyWorse(own, isTotal ? peer : this.#atWorst(peer, peerVersion)) &&
         this.#versions.get(peerVersion)?.rejectsCallsOf(calls, result) !== true,
@@ -135,20 +137,22 @@ export class VersionComparison {
     return { calls: calls + young, failures: failures + young }
   }
 
-  #peers(from: Moment, countsRejected = true): Omit<FailingVersion, 'own'>[] {
+  /** @param key - counts only the calls with this key */
+  #peers(from: Moment, countsRejected = true, key?: string): Omit<FailingVersion, 'own'>[] {
     const { calls, kind } = this.#case
     const own = calls.total(kind)
     return this.#matches.versions
       .filter((other) => other !== calls.version)
       .map((peerVersion) => {
-        const tally = this.#tally(peerVersion, from)
+        const tally = this.#tally(peerVersion, from, undefined, key)
         return { peerVersion, peer: asPeerOf(own, countsRejected ? tally : { ...tally, rejected: 0 }) }
       })
   }
 
-  #tally(version: string, from: Moment, except?: string): FullTally {
+  #tally(version: string, from: Moment, except?: string, onlyKey?: string): FullTally {
     const { kind, result } = this.#case
-    const counts = (id: string): boolean => id !== except && this.#matches.ids.has(id)
+    const counts = (id: string, key: string | undefined): boolean =>
+      id !== except && this.#matches.ids.has(id) && (onlyKey === undefined || key === onlyKey)
     return this.#versions.get(version)?.tally(kind, from, result, counts) ?? NO_CALLS
   }
 }

@@ -238,7 +238,7 @@ test('the service config of the client applies, beside the policy', async () => 
 test.each([
   ['rollcall:///Echo?colour=red', 'unknown parameter "colour"'],
   ['rollcall:///Echo?requirement=soon', 'ROLLCALL_INVALID_REQUIREMENT'],
-  ['rollcall:///Echo?balance=hash', 'needs keyHeader'],
+  ['rollcall:///Echo?balance=hash', 'need keyHeader'],
 ])('the calls to %s fail and say why', async (target, text) => {
   expect(await clientOf(await localRegistry(), target).call()).toMatchObject({
     code: status.UNAVAILABLE,

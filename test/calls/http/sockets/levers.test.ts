@@ -34,6 +34,7 @@ test.each(Object.entries(CLIENTS))(
     registry.levers.release(out.id)
     expect(await answers(2)).toEqual(['new', 'new'])
     registry.levers.pull({ kind: 'shift', percent: 25, ...target })
-    expect(await answers(4)).toEqual(['new', 'old', 'old', 'old'])
+    const shifted = (await answers(40)).filter((answer) => answer === 'new')
+    expect(shifted.length).toBeOneOf([9, 10, 11])
   },
 )
