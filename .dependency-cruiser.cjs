@@ -60,7 +60,7 @@ module.exports = {
   forbidden: [
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
     only('base', [
-      '^(node:)?(async_hooks|events|https?|http2|net|os|perf_hooks|timers|timers/promises|util|worker_threads)$',
+      '^(node:)?(async_hooks|crypto|events|fs|https?|http2|net|os|perf_hooks|timers|timers/promises|util|worker_threads)$',
       '^node_modules/denque/',
     ]),
     only('core', []),
@@ -125,14 +125,14 @@ module.exports = {
     only('presence', [
       '^node_modules/(denque|partysocket|(@types/)?phoenix)/',
       '^src/core/(frame|json)\\.ts$',
-      '^src/tracker/(arguments|local-node|ports|tracker|types|trust/entry-kinds|monitors/(follow|monitor|monitor-of))\\.ts$',
+      '^src/tracker/(arguments|local-node|ports|tracker|types|trust/entry-kinds|monitors/(follow|listeners|monitor|monitor-of|monitor-state))\\.ts$',
       '^(node:)?(crypto|events|util)$',
     ]),
     only('pubsub', [
       '^node_modules/(denque|socket\\.io-adapter)/',
       '^src/core/(copy-json|frame|json|name|scale)\\.ts$',
       '^src/wire/(check|limits|pubsub-message)\\.ts$',
-      '^src/tracker/(arguments|local-node|ports|pubsub-port|tracker|types|log/repeated-warnings|membership/node-entry|monitors/(follow|monitor|monitor-of))\\.ts$',
+      '^src/tracker/(arguments|local-node|ports|pubsub-port|tracker|types|log/repeated-warnings|membership/node-entry|monitors/(follow|listeners|monitor|monitor-of|monitor-state))\\.ts$',
       '^src/optional-packages/',
       '^src/transports/shared/link-window\\.ts$',
       '^(node:)?util/types$',
@@ -185,7 +185,7 @@ module.exports = {
     ]),
     only('docker', [
       REGISTRY_API,
-      '^src/registry/(definition/definition|registration/handle)\\.ts$',
+      '^src/registry/(definition/(definition|bridges|local-addresses)|registration/handle)\\.ts$',
       '^src/registry/health/(types|probes/(http|tcp))\\.ts$',
       '^src/tracker/monitors/monitor\\.ts$',
       '^src/node/settings/bounded-file\\.ts$',
