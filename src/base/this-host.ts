@@ -1,5 +1,5 @@
 import { BlockList, isIPv6 } from 'node:net'
-import { networkInterfaces } from 'node:os'
+import { networkInterfaces, type NetworkInterfaceInfo } from 'node:os'
 
 /** Networks whose addresses mean something else on every machine, or reach many machines. */
 const SPECIAL_NETWORKS = {
@@ -32,21 +32,29 @@ export const isLoopback = (host: string): boolean => kindOf(host) === 'loopback'
 /** Whether a connection to the host stays on the machine that opens it. */
 export const isLocalHost = (host: string): boolean => ['loopback', 'unspecified'].includes(kindOf(host))
 
-/** The IP addresses of each interface. Empty if the system does not tell, for example without a free file descriptor. */
-function addressesByInterface(): string[][] {
+/**
+ * The IP addresses of each interface that has a carrier. Empty if the system does not tell, for example without a free file
+ * descriptor.
+ */
+function addressesByInterface(): NetworkInterfaceInfo[][] {
   try {
-    return Object.values(networkInterfaces()).map((each = []) => each.map(({ address }) => address))
+    return Object.values(networkInterfaces()).map((each = []) => each)
   } catch {
     return []
   }
 }
 
+/** The IP addresses of this machine, with their details. Empty if the system does not tell. */
+export const interfaceDetails = (): NetworkInterfaceInfo[] => addressesByInterface().flat()
+
 /** The IP addresses of this machine. Empty if the system does not tell. */
-export const interfaceAddresses = (): string[] => addressesByInterface().flat()
+export const interfaceAddresses = (): string[] => interfaceDetails().map(({ address }) => address)
 
 /** For each IP address of this machine, how many others come before it in its interface. */
 export const placesInInterfaces = (): ReadonlyMap<string, number> =>
-  new Map(addressesByInterface().flatMap((each) => each.map((address, place) => [address, place] as const)))
+  new Map(
+    addressesByInterface().flatMap((each) => each.map(({ address }, place) => [address, place] as const)),
+  )
 
 /** The host in `listen` that lets other machines connect to this one. For advice. */
 export function wildcardHost(): string {

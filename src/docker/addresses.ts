@@ -69,3 +69,18 @@ function reachOf(ip: string, publishedHost: string | undefined): (typeof REACHES
   // Docker can give each family another port.
   return ip === '' || isIPv6(ip) === isIPv6(publishedHost) ? 'published-host' : 'other-family'
 }
+
+/** The networks of RFC 1918, and the unique local ones of IPv6. */
+const PRIVATE = /^(?:10\.|172\.(?:1[6-9]|2\d|3[01])\.|192\.168\.|f[cd][\da-f]{2}:)/i
+
+/**
+ * The gateway of the bridge on which a container has this address, or '' if it has none. Undefined unless the address works
+ * only on this machine. A bridge with public addresses is usually routed.
+ */
+export function localGatewayOf({ NetworkSettings }: Container, host: string): string | undefined {
+  const network = Object.values(NetworkSettings?.Networks ?? {}).find(
+    (each) => each?.IPAddress === host || each?.GlobalIPv6Address === host,
+  )
+  if (network?.isLocalBridge !== true || !PRIVATE.test(host)) return undefined
+  return (isIPv6(host) ? network.IPv6Gateway : network.Gateway) ?? ''
+}

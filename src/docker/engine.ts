@@ -1,7 +1,10 @@
 import { once } from 'node:events'
 import * as http from 'node:http'
 import * as https from 'node:https'
+import { hostname, release } from 'node:os'
 import { json } from 'node:stream/consumers'
+import { BoundedMap } from '../base/bounded-map.ts'
+import { isLoopback } from '../base/this-host.ts'
 import { isRecord } from '../base/validation.ts'
 import type { Timer } from '../base/time/clock.ts'
 import { setDeadline } from '../base/time/deadline.ts'
@@ -30,8 +33,12 @@ export interface Container {
         string,
         {
           readonly NetworkID?: string
-          /** From the description of the network. Only for a task of Swarm, and only if the engine tells. */
+          /** From the description of the network, if the engine tells. */
           readonly Ingress?: boolean | undefined
+          /** From there too: it is a bridge of the machine on which this process runs, and no option says that it is routed. */
+          readonly isLocalBridge?: boolean
+          readonly Gateway?: string | null
+          readonly IPv6Gateway?: string | null
           readonly IPAddress?: string | null
           readonly GlobalIPv6Address?: string | null
         } | null
@@ -79,6 +86,9 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
   ['remove', 'destroy'],
 ])
 
+/** Networks whose description is remembered. Compose makes a new one for each start of a project. */
+const MAX_NETWORKS = 1_000
+
 const filter = (filters: object): string => `filters=${encodeURIComponent(JSON.stringify(filters))}`
 
 /** The API of Docker or Podman. It sends only GET requests, to the six paths below. All methods reject when `signal` aborts. */
@@ -87,8 +97,9 @@ export class Engine {
   readonly #timeoutMs: number
   /** The start of each path, such as `/v1.44`. */
   #version = ''
-  /** By the id of a network. Each is asked once for each connection, so an engine that does not answer delays only the first task. */
-  readonly #isIngress = new Map<string, Promise<boolean | undefined>>()
+  /** By the id of a network. Each is described once for each connection. */
+  readonly #networks = new BoundedMap<string, Promise<unknown>>(MAX_NETWORKS)
+  #isOnThisMachine = false
 
   constructor(address: EngineAddress, timeoutMs = REQUEST_TIMEOUT_MS) {
     this.#address = address
@@ -98,11 +109,12 @@ export class Engine {
   /** Agrees on a version of the API. Resolves when the engine has begun to record events. */
   async connect(signal: AbortSignal): Promise<Connection> {
     let status: number | undefined
-    this.#isIngress.clear()
+    this.#networks.clear()
     for (const version of await this.#versions(signal)) {
       this.#version = version
       const info = await this.#read('/info', signal, PATH_REFUSED)
       const name = isRecord(info) && typeof info['Name'] === 'string' ? info['Name'] : ''
+      this.#isOnThisMachine = await this.#runsHere(isRecord(info) ? info : {}, signal)
       const path = `${version}/events?${filter({ type: ['container', 'network'] })}`
       const { response, deadline } = await this.#get(path, signal)
       status = response.statusCode ?? 0
@@ -136,24 +148,39 @@ export class Engine {
     if (!isRecord(container) || typeof container['Id'] !== 'string')
       throw new Error('its description of a container is invalid')
     const described = container as unknown as Container
-    const networks = isSwarmTask(described) ? Object.values(described.NetworkSettings?.Networks ?? {}) : []
     await Promise.all(
-      networks.map(async (network) => {
-        if (network?.NetworkID)
-          Object.assign(network, { Ingress: await this.#askIngress(network.NetworkID, signal) })
+      Object.entries(described.NetworkSettings?.Networks ?? {}).map(async ([name, network]) => {
+        const description = network && (await this.#describeNetwork(network.NetworkID || name, signal))
+        if (!network || !isRecord(description)) return
+        const isLocalBridge = this.#isOnThisMachine && isUnroutedBridge(description)
+        Object.assign(network, { Ingress: description['Ingress'] === true, isLocalBridge })
       }),
     )
     return described
   }
 
-  /** Undefined if the engine does not tell, for example because a filter forbids the path. */
-  #askIngress(id: string, signal: AbortSignal): Promise<boolean | undefined> {
-    return this.#isIngress.getOrInsertComputed(id, () =>
-      this.#read(`/networks/${encodeURIComponent(id)}`, signal).then(
-        (network) => (isRecord(network) ? network['Ingress'] === true : undefined),
-        () => undefined,
+  /** Undefined if the engine does not tell. A refusal, as by a filter, is final. After another failure, the next call asks again. */
+  #describeNetwork(id: string, signal: AbortSignal): Promise<unknown> {
+    return this.#networks.getOrInsertComputed(id, () =>
+      this.#read(`/networks/${encodeURIComponent(id)}`, signal, PATH_REFUSED).catch(
+        () => void this.#networks.delete(id),
       ),
     )
+  }
+
+  /** Whether the containers of the engine run on the kernel of this process. False in a doubtful case. */
+  async #runsHere(
+    { Name, KernelVersion = release() }: Record<string, unknown>,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    // The socket of Docker Desktop or of a Podman machine leads into a virtual machine.
+    if (process.platform !== 'linux' || KernelVersion !== release()) return false
+    const { socketPath, host } = this.#address.options
+    const own = hostname()
+    if (socketPath !== undefined || isLoopback(host ?? '') || Name === own) return true
+    // This process may be in a container of the engine, behind a filter. Its host name is then the start of its id.
+    if (!/^[\da-f]{12}$/.test(own)) return false
+    return (await this.#read(`/containers/${own}/json`, signal, PATH_REFUSED)) !== undefined
   }
 
   /**
@@ -192,6 +219,23 @@ export class Engine {
     const [response] = (await once(request, 'response')) as [http.IncomingMessage]
     return { response, deadline }
   }
+}
+
+/** The options of Docker and Podman with which other machines may reach the containers on a bridge. */
+const ROUTING_OPTIONS = Object.entries({
+  'com.docker.network.bridge.gateway_mode_ipv4': /^(?:routed|nat-unprotected)$/,
+  'com.docker.network.bridge.gateway_mode_ipv6': /^(?:routed|nat-unprotected)$/,
+  'com.docker.network.bridge.trusted_host_interfaces': /./,
+  'com.docker.network.bridge.enable_ip_masquerade': /^false$/,
+  'com.docker.network.bridge.inhibit_ipv4': /^true$/,
+  mode: /^unmanaged$/,
+})
+
+function isUnroutedBridge({ Driver, Scope, Options }: Record<string, unknown>): boolean {
+  const isRouted =
+    isRecord(Options) &&
+    ROUTING_OPTIONS.some(([name, routes]) => name in Options && routes.test(String(Options[name])))
+  return Driver === 'bridge' && Scope === 'local' && !isRouted
 }
 
 const refusal = (status: number | undefined): Error =>

@@ -1,8 +1,10 @@
 import { RollcallError } from '../base/errors.ts'
 import { argumentError } from '../base/validation.ts'
+import { BRIDGE_FIELD, describeBridge } from '../registry/definition/bridges.ts'
 import { defineService } from '../registry/definition/definition.ts'
+import { hostOf } from '../registry/definition/local-addresses.ts'
 import type { ServiceDefinition } from '../registry/api/types.ts'
-import { bestBinding, ingressOf, isInHostNetwork, rankedNetworks } from './addresses.ts'
+import { bestBinding, ingressOf, isInHostNetwork, localGatewayOf, rankedNetworks } from './addresses.ts'
 import type { Container } from './engine.ts'
 import { isOwnLabel, LABEL_PREFIX, METADATA_PREFIX, nameOf, readLabels, type Label } from './label-text.ts'
 import { joinHostPort, type RegistrarOptions } from './options.ts'
@@ -16,6 +18,7 @@ export const LABELS = [
   'scheme',
   'address',
   'network',
+  'routed',
   'zone',
   'weight',
   'probe',
@@ -147,6 +150,7 @@ function readService(
   }
   group.check('scheme', /^[a-z][a-z\d+.-]*$/, 'must be a URL scheme, such as https')
   group.check('address', /^(?:ipv4|ipv6|published)$/, 'must be ipv4, ipv6 or published')
+  group.check('routed', /^(?:true|false)$/, 'must be true or false')
   group.check('weight', /^\d+(?:\.\d+)?$/, 'must be a number, 0 or more')
   group.check('probe', /^(?:tcp|\/\S*)$/, 'must be tcp, or a path such as /healthz')
   const [name, version, port] = [group.need('name'), group.need('version'), group.need('port')]
@@ -159,6 +163,7 @@ function readService(
   }
   const hostAndPort = addressOf(group, container, settings)
   const scheme = group.get('scheme')
+  const gateway = group.get('routed') === 'true' ? undefined : localGatewayOf(container, hostOf(hostAndPort))
   const definition = defineService({
     name,
     version,
@@ -169,6 +174,7 @@ function readService(
       ...Object.fromEntries(metadata),
       containerId: container.Id,
       containerName: containerName(container),
+      ...(gateway !== undefined && { [BRIDGE_FIELD]: describeBridge(gateway) }),
     },
     ...stateOf(container, isStopping),
   })

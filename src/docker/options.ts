@@ -3,7 +3,10 @@ import { FIELD_FAULTS, numberFault } from '../registry/definition/validation.ts'
 import { checkOptions, isRecord, MAX_TIMER_MS } from '../base/validation.ts'
 
 export interface RegistrarOptions {
-  /** The engine: `unix:///path`, `tcp://host:port[/prefix]` or `npipe://…`. Default: `DOCKER_HOST`, or the socket of Docker, or with TLS `tcp://localhost:2376`. */
+  /**
+   * The engine: `unix:///path`, `tcp://host:port[/prefix]` or `npipe://…`. An address without a port has 2375, also with TLS.
+   * Default: `DOCKER_HOST`, or the socket of Docker, or with TLS `tcp://localhost:2376`.
+   */
   readonly engine?: string | undefined
   /** Where `DOCKER_HOST` and the TLS settings of the command `docker` are read. Default `process.env`. */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined

@@ -58,6 +58,10 @@ interface Known {
  * A container that still runs when its drain should be over has ignored its stop signal. The registrar ends the drain when it
  * next lists the containers. A container with a stop time-out of -1 drains until it ends, and so does a task of Swarm.
  *
+ * A container with a private address on a bridge gets the metadata `containerBridge`, and lookups on other machines skip it. That
+ * needs an engine on the same Linux machine as the registrar, and access to `/networks/<id>`. Callers on that machine are known by
+ * their kernel. A container of gVisor or Kata has a kernel of its own, so set the label `rollcall.routed=true` for such callers.
+ *
  * If two registrars follow one engine, only one registers each container. Each needs a registry of its own. A registrar that
  * has not joined the cluster yet may register a container a second time, until it has joined. `joinTimeoutMs` prevents that.
  *

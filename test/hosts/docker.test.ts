@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
+import { thisMachine } from '../../src/base/machine.ts'
 import { readEngineAddress } from '../../src/docker/engine-address.ts'
 import { Engine } from '../../src/docker/engine.ts'
 import { readServices } from '../../src/docker/labels.ts'
@@ -22,6 +23,18 @@ test.for(['docker', 'podman'] as const)(
   'a registrar follows the containers of %s through all faults',
   async (kind, { skip }) => {
     await followContainers(await startEngine(kind, skip), 4)
+  },
+)
+
+test.for(['docker', 'podman'] as const)(
+  'the default network of %s is a bridge of this machine',
+  async (kind, { skip, signal }) => {
+    const engine = await startEngine(kind, skip)
+    const api = new Engine(readEngineAddress({ engine: engine.address, env: {} }), 60_000)
+    await api.connect(signal)
+    await engine.startWeb('web')
+    const { services } = readServices((await api.inspect('web', signal))!, false, {})
+    expect(services[0]?.definition.metadata).toMatchObject({ containerBridge: thisMachine() })
   },
 )
 

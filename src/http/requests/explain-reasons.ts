@@ -13,6 +13,7 @@ export const EXPLAIN_REASONS: readonly string[] = [
     'metadata',
     'schema',
     'loopback',
+    'bridge',
   ] as const),
   ...([
     'older',

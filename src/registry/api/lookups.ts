@@ -236,6 +236,8 @@ export type ExplainReason =
   | 'schema'
   /** Its node is on another host, and its address is loopback or a wildcard. A call would reach a program on this host. */
   | 'loopback'
+  /** It is a container on a bridge of another machine. A call would reach nothing, or an unrelated container. */
+  | 'bridge'
   /** It gets a share of the keys, but the given key goes to another instance. */
   | 'key'
   /** It matches, but so does an instance of a higher version. */

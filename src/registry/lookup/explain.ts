@@ -9,7 +9,7 @@ import { describeReason } from '../definition/describe-reason.ts'
 import { divide, isShifted } from '../balance/lever-shares.ts'
 import { hitOfKey } from '../balance/shifted.ts'
 import { failingField } from './metadata-filter.ts'
-import { forCalls, judge, usesWeights, type Query } from './query.ts'
+import { isAboutReach, forCalls, judge, usesWeights, type Query } from './query.ts'
 import type { Suspicion } from '../../tracker/types.ts'
 import type { Instance } from '../api/types.ts'
 import type { Balance, ExplainReason, Explanation, LookupResult } from '../api/lookups.ts'
@@ -129,7 +129,7 @@ function withKey(verdict: InstanceVerdict, holder: Instance): InstanceVerdict {
   if (verdict.instance.id !== holder.id)
     return isReturned(verdict) ? { ...verdict, reason: 'key', best: holder } : verdict
   // An instance that most calls avoid may still have this key.
-  return verdict.reason === 'stale' || verdict.reason === 'loopback'
+  return verdict.reason === 'stale' || isAboutReach(verdict.reason)
     ? verdict
     : { ...verdict, reason: 'returned' }
 }
@@ -296,6 +296,8 @@ function describe(
       return `${subject} has metadata that does not fit the schema: ${(query.schema && metadataFault(query.schema, metadata)) ?? ''}`
     case 'loopback':
       return `${subject} runs on another host, but has a loopback or wildcard address, which would lead to this host`
+    case 'bridge':
+      return `${subject} is a container on a bridge of another machine: publish its port, or set the label rollcall.routed=true if the bridge is routed`
     case 'older':
       return `${subject} matches, but ${best?.version ?? 'another version'} is newer`
     case 'suspected':

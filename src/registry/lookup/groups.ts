@@ -5,7 +5,7 @@ import type { Outliers } from '../balance/call-tracker.ts'
 import { divide, isShifted, withoutZeroShare, type Part } from '../balance/lever-shares.ts'
 import type { NodeView } from '../state/node-states.ts'
 import { compareVersions, versionOf } from '../versions/version.ts'
-import { judge, usesWeights, type Query, type Verdict } from './query.ts'
+import { isAboutReach, judge, usesWeights, type Query, type Verdict } from './query.ts'
 
 /** All that a lookup asks about an instance. */
 export interface Traits extends Pick<Instance, 'version' | 'levers'> {
@@ -32,7 +32,7 @@ export function traitsOf(query: Query, entry: ServiceEntry, nodes: NodeView, cal
   // its node, or has seen it fail.
   const isOwner = query.balance === 'owner'
   const judged = judge(query, entry, versionOf(version), nodes)
-  const verdict = isOwner && judged === 'loopback' ? 'eligible' : judged
+  const verdict = isOwner && isAboutReach(judged) ? 'eligible' : judged
   const matches = verdict === 'eligible'
   const isTrusted = matches && (isOwner || nodes.suspicionOf(entry.node) === undefined)
   const hasWeight = weight > 0

@@ -1,6 +1,7 @@
 import type { NodeId } from '../../core/frame.ts'
 import { labelFault } from '../../core/name.ts'
 import { argumentError, checkOptions, MAX_TIMER_MS } from '../../base/validation.ts'
+import { isOnForeignBridge, type Addressed } from '../definition/bridges.ts'
 import { isDefinition, refuseLookalike } from '../definition/definition.ts'
 import { hasCapability, hasFunction, metadataOf, stateOf } from '../definition/instance.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
@@ -270,6 +271,7 @@ export type Verdict =
   | 'metadata'
   | 'schema'
   | 'loopback'
+  | 'bridge'
   | 'eligible'
 
 /**
@@ -286,9 +288,18 @@ export function judge(query: Query, entry: ServiceEntry, version: SemVer, nodes:
   const metadata = metadataOf(entry.meta)
   if (query.schema !== undefined && metadataFault(query.schema, metadata) !== undefined) return 'schema'
   if (query.metadata !== undefined && failingField(query.metadata, metadata) !== undefined) return 'metadata'
-  return isOutOfReach(entry.node, entry.meta.address, nodes) ? 'loopback' : 'eligible'
+  return whyOutOfReach(entry.node, entry.meta, nodes) ?? 'eligible'
 }
 
-/** Whether the address of an instance on this node would lead a caller to another machine than that of the instance. */
-export const isOutOfReach = (node: NodeId, address: string | undefined, nodes: NodeView): boolean =>
-  nodes.isOnOtherHost(node) && isLocalAddress(address)
+/** Why the address of an instance on this node would lead a caller to another machine than that of the instance. */
+export function whyOutOfReach(
+  node: NodeId,
+  instance: Addressed,
+  nodes: NodeView,
+): 'loopback' | 'bridge' | undefined {
+  if (nodes.isOnOtherHost(node) && isLocalAddress(instance.address)) return 'loopback'
+  return isOnForeignBridge(instance) ? 'bridge' : undefined
+}
+
+/** Whether a verdict comes from `whyOutOfReach`. */
+export const isAboutReach = (verdict: string): boolean => verdict === 'loopback' || verdict === 'bridge'

@@ -7,7 +7,7 @@ import { createBalancer } from '../balance/create-balancer.ts'
 import { Shifted } from '../balance/shifted.ts'
 import { argumentError, isRecord } from '../../base/validation.ts'
 import type { LookupCounts } from './lookup-counts.ts'
-import { forCalls, isOutOfReach, keyFault } from './query.ts'
+import { forCalls, keyFault, whyOutOfReach } from './query.ts'
 import type { Query } from './query.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import type { Instance } from '../api/types.ts'
@@ -105,7 +105,7 @@ export class Selector implements ServiceSelector {
   /** An owner that this host cannot reach is a miss, because the nodes on its own host still send it the key. */
   #ownerOf(key: string): LookupResult {
     const hit = this.#pick(key)
-    if (hit === undefined || isOutOfReach(hit.service.node, hit.service.address, this.#index.nodes))
+    if (hit === undefined || whyOutOfReach(hit.service.node, hit.service, this.#index.nodes) !== undefined)
       return this.#missed(NO_INSTANCE)
     this.#counts.found++
     return hit

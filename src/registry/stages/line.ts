@@ -11,6 +11,7 @@ import type { ServiceIndex } from '../state/service-index.ts'
 import type { Observer, OutlierStep, Step } from '../state/steps.ts'
 import type { Authorizer } from './authorizer.ts'
 import { HeldDiffs } from './held-diffs.ts'
+import { InterfaceWatch } from './interface-watch.ts'
 import { validate } from './validate.ts'
 
 /** The stage before the index. It replaces what owners wrote by what readers see. The levers implement it. */
@@ -27,7 +28,10 @@ export interface Overrides {
   readonly freeze: LeverMark | undefined
 }
 
-export interface LineParts extends Pick<RegistryNode, 'tracker' | 'clock' | 'nodeInfo' | 'afterEvents'> {
+export interface LineParts extends Pick<
+  RegistryNode,
+  'tracker' | 'clock' | 'ticks' | 'nodeInfo' | 'afterEvents'
+> {
   readonly authorizer: Authorizer
   readonly overrides: Overrides
   readonly index: ServiceIndex
@@ -42,6 +46,7 @@ export interface LineParts extends Pick<RegistryNode, 'tracker' | 'clock' | 'nod
 export class Line {
   readonly #parts: LineParts
   readonly #held = new HeldDiffs()
+  readonly #interfaces: InterfaceWatch
   #observers: readonly Observer[] = []
   #isHeld = false
   #isFrozenByCaller = false
@@ -50,6 +55,7 @@ export class Line {
 
   constructor(parts: LineParts) {
     this.#parts = parts
+    this.#interfaces = new InterfaceWatch(parts, () => this.enqueue(() => this.#placeAgain()))
   }
 
   /** While it is true, readers see nothing new of the tracker. Overrides still act. */
@@ -70,6 +76,7 @@ export class Line {
   }
 
   stop(): void {
+    this.#interfaces.stop()
     this.#held.clear()
     this.#parts.authorizer.clear()
     this.#parts.index.clear()
@@ -238,7 +245,16 @@ export class Line {
   #place(node: NodeId): Step[] {
     const { tracker, nodeInfo, index } = this.#parts
     const info = nodeInfo(node)
-    return index.place(node, info?.self === false && isPlainlyOtherHost(info.addresses, tracker.addresses))
+    const isOther = info?.self === false && isPlainlyOtherHost(info.addresses, tracker.addresses)
+    if (isOther && !index.nodes.isOnOtherHost(node)) this.#interfaces.doubt()
+    return index.place(node, isOther)
+  }
+
+  /** This machine has other addresses, so some nodes may turn out to be on it. The end of a hold reads all nodes anyway. */
+  #placeAgain(): void {
+    const { index, tracker } = this.#parts
+    const others = this.#isHeld ? [] : [...index.nodes.onOtherHosts.keys()]
+    this.#tell([...others.flatMap((node) => this.#place(node)), ...index.reviewAddresses(tracker.id)])
   }
 
   #suspect(node: NodeId): Step[] {

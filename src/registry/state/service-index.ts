@@ -5,6 +5,7 @@ import type { Suspicion } from '../../tracker/types.ts'
 import type { DegradedReason } from '../api/events.ts'
 import type { LookupHit } from '../api/lookups.ts'
 import type { Instance } from '../api/types.ts'
+import { BRIDGE_FIELD } from '../definition/bridges.ts'
 import { toInstance, type ServiceEntry } from '../definition/instance.ts'
 import { NodeStates, put } from './node-states.ts'
 import { Revisions } from './revisions.ts'
@@ -153,6 +154,13 @@ export class ServiceIndex {
     if (isOnOtherHost === wasOther || !this.nodes.names.has(node)) return []
     this.#touchAll()
     return [{ kind: 'host', node, wasOther }]
+  }
+
+  /** The machine of this node has other addresses. A bridge of its own may hide containers on that of another host. */
+  reviewAddresses(self: NodeId): Step[] {
+    if (!this.entries().some(({ meta }) => meta.metadata?.[BRIDGE_FIELD] !== undefined)) return []
+    this.#touchAll()
+    return [{ kind: 'host', node: self, wasOther: false }]
   }
 
   suspect(node: NodeId, suspicion: Suspicion | undefined): Step[] {

@@ -33,8 +33,10 @@ test.each<[string, string | undefined, (path: string) => number | undefined, str
   await engine.connect(signal)
   expect(await engine.list(() => true, signal)).toEqual(['c1'])
   await engine.inspect('c1', signal)
-  expect(fake.requests.slice(-4)).toEqual(
-    ['/info', '/events', '/containers/json', '/containers/c1/json'].map((path) => `GET ${prefix}${path}`),
+  expect(fake.requests.slice(-5)).toEqual(
+    ['/info', '/events', '/containers/json', '/containers/c1/json', '/networks/bridge'].map(
+      (path) => `GET ${prefix}${path}`,
+    ),
   )
 })
 

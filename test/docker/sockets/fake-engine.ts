@@ -7,6 +7,10 @@ import type { Container } from '../../../src/docker/engine.ts'
 /** An engine whose events a test controls. `test/hosts/docker.test.ts` uses real ones. */
 export class FakeEngine {
   readonly containers = new Map<string, Container>()
+  /** The descriptions of the networks, by id or name. */
+  readonly networks = new Map<string, object>()
+  /** Its answer to `/info`. */
+  info: object = { Name: 'host' }
   /** Method and path of each request, without the query. */
   readonly requests: string[] = []
   /** The newest version of its API. */
@@ -67,7 +71,8 @@ export class FakeEngine {
     if (refusal !== undefined) response.writeHead(refusal).end()
     else if (path === '/_ping')
       response.writeHead(200, this.version === undefined ? {} : { 'Api-Version': this.version }).end('OK')
-    else if (path === '/info') send({ Name: 'host' })
+    else if (path === '/info') send(this.info)
+    else if (path.startsWith('/networks/')) send(this.networks.get(path.split('/')[2] ?? ''))
     else if (path === '/containers/json')
       send([...this.containers.values()].map(({ Id, Config }) => ({ Id, Labels: Config?.Labels })))
     else if (path === '/events') {

@@ -66,7 +66,7 @@ test('follows the events with no further list, and only reads', async () => {
   engine.set(containerWith(WEB, { Id: 'c2', State: { Status: 'stopped' } }), 'died')
   await states().toEqual(['c1 unready'])
   expect(new Set(engine.requests.slice(4))).toEqual(
-    new Set(['GET /v1.41/containers/c1/json', 'GET /v1.41/containers/c2/json']),
+    new Set(['GET /v1.41/networks/bridge', 'GET /v1.41/containers/c1/json', 'GET /v1.41/containers/c2/json']),
   )
   expect([engine.requests.slice(0, 4), problems]).toEqual([
     ['GET /_ping', 'GET /v1.41/info', 'GET /v1.41/events', 'GET /v1.41/containers/json'],

@@ -1,8 +1,8 @@
 import crypto, { createHash } from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
-import os from 'node:os'
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import type { HttpOptions } from '../../../src/http/index.ts'
+import { mockInterfaces } from '../../support/interfaces.ts'
 import { bearer, codeIn, withHandler } from '../handler-fixture.ts'
 
 const SERVICE = { name: 'S', version: '1.0.0', leaseMs: 10_000 }
@@ -110,13 +110,7 @@ test.each([
 })
 
 test('Envoy can poll its feed, although it names an address of this machine', async () => {
-  const eth0 = [{ address: '198.51.100.5' }, { address: '2001:db8::5' }]
-  const spy = vi.spyOn(os, 'networkInterfaces').mockReturnValue({ eth0 } as never)
-  syncBuiltinESMExports()
-  onTestFinished(() => {
-    spy.mockRestore()
-    syncBuiltinESMExports()
-  })
+  mockInterfaces()('198.51.100.5', '2001:db8::5')
   await withHandler(async ({ send }) => {
     const statusFor = async (client: string): Promise<number> => {
       const request = { headers: { 'x-forwarded-for': client }, body: { resource_names: ['S'] } }

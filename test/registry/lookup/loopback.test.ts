@@ -1,7 +1,10 @@
-import { expect, test, vi } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
+import { thisMachine } from '../../../src/base/machine.ts'
 import { interfaceAddresses, isLocalHost } from '../../../src/base/this-host.ts'
+import type { Json } from '../../../src/core/json.ts'
 import { isPlainlyOtherHost } from '../../../src/registry/definition/local-addresses.ts'
 import { cluster, simulate, type SimNode } from '../../../src/testing/index.ts'
+import { mockInterfaces } from '../../support/interfaces.ts'
 
 const [HERE, THERE, BRIDGE] = ['198.51.100.1', '198.51.100.2', '172.17.0.1'].map(
   (host) => `/ip4/${host}/tcp/7400`,
@@ -86,3 +89,94 @@ test.each(['caller', 'owner'])('watches, waitFor and why follow when the %s gets
     expect([reasonAt(together), reasonAt(net.clock.wallNow())]).toEqual(['returned', 'loopback'])
   }),
 )
+
+test('an instance of the same host appears once its interface has a carrier, also a second time', () => {
+  const setInterfaces = mockInterfaces()
+  return withTwoHosts(async ({ registry, net }, owner) => {
+    for (const port of [7401, 7402]) {
+      await net.run(10_000)
+      expect(registry.lookup('Web').ok).toBe(false)
+      const found = registry.waitFor('Web', undefined, { timeoutMs: 4_000 })
+      setInterfaces('198.51.100.2')
+      expect(await net.settle(found)).toMatchObject(WEB)
+      // A node is judged again when it tells its addresses.
+      setInterfaces()
+      moveTo(owner, THERE.replace('7400', String(port)))
+    }
+  })
+})
+
+test('a carrier that comes during a freeze counts after it', () => {
+  const setInterfaces = mockInterfaces()
+  return withTwoHosts(async ({ registry, net }) => {
+    registry.freeze()
+    setInterfaces('198.51.100.2')
+    await net.run(10_000)
+    expect(registry.lookup('Web').ok).toBe(false)
+    registry.unfreeze()
+    expect(registry.lookup('Web').ok).toBe(true)
+  })
+})
+
+const { kernel = '', namespace = '' } = thisMachine()
+
+describe.runIf(kernel !== '' && namespace !== '')('a container on a bridge', () => {
+  const [GATEWAY, CONTAINER] = ['172.17.0.1', '172.17.0.2']
+  const onBridge = (containerBridge: Json) => ({
+    name: 'Api',
+    version: '1.0.0',
+    address: `http://${CONTAINER}:80`,
+    metadata: { containerBridge },
+  })
+  const SIBLING = { kernel, namespace: 'other', gateway: GATEWAY }
+
+  test.each<[string, boolean, Json, string[]]>([
+    ['on its host', true, { kernel, namespace, gateway: GATEWAY }, [GATEWAY]],
+    ['on its host, with the registrar in a container', true, { kernel, namespace: 'other' }, [GATEWAY]],
+    ['in another container of its machine', true, SIBLING, ['172.17.0.3']],
+    ['in a container on another bridge of its machine', true, SIBLING, ['172.18.0.3']],
+    ['in the container itself', true, SIBLING, [CONTAINER]],
+    ['anywhere, if its machine is not known', true, { gateway: GATEWAY }, [GATEWAY]],
+    ['anywhere, if the field is a text', true, 'docker0', []],
+    ['on another machine', false, { kernel: 'other', namespace, gateway: GATEWAY }, []],
+    ['in a container of another machine', false, { kernel: 'other', namespace: 'other' }, ['172.17.0.3']],
+    ['on a host that shares the kernel, and has such a bridge too', false, SIBLING, [GATEWAY]],
+    ['on a host that shares the kernel, and answers at that address', false, SIBLING, [`lo ${CONTAINER}`]],
+  ])('is found by a caller %s: %s', (_, isFound, bridge, interfaces) => {
+    mockInterfaces()(...interfaces)
+    return withTwoHosts(async ({ registry, net }, owner) => {
+      owner.registry.register(onBridge(bridge))
+      await net.run(5_000)
+      expect(registry.lookup('Api').ok).toBe(isFound)
+      expect(registry.explain('Api')).toMatchObject([{ reason: isFound ? 'returned' : 'bridge' }])
+      if (!isFound) expect(registry.whyMissed('Api').join()).toMatch(/another machine.*rollcall\.routed/)
+    })
+  })
+
+  test('of another machine still owns its keys, so that they go to no second instance', () =>
+    withTwoHosts(async ({ registry, net }, owner) => {
+      owner.registry.register(onBridge({ kernel: 'other' }))
+      registry.register({ name: 'Api', version: '1.0.0', address: '198.51.100.1:80' })
+      await net.run(5_000)
+      const results = Array.from({ length: 50 }, (_, key) =>
+        registry.lookup('Api', undefined, { balance: 'owner', key: String(key) }),
+      )
+      expect(new Set(results.map((result) => result.ok && result.service.address))).toEqual(
+        new Set([false, '198.51.100.1:80']),
+      )
+    }))
+
+  test('leaves a watch when the host of the caller gets such a bridge too', () => {
+    const setInterfaces = mockInterfaces()
+    return withTwoHosts(async ({ registry, net }, owner) => {
+      owner.registry.register(onBridge(SIBLING))
+      await net.run(10_000)
+      const sizes: number[] = []
+      registry.watch('Api').subscribe(({ instances }) => sizes.push(instances.length))
+      await net.run(100)
+      setInterfaces(GATEWAY)
+      await net.run(4_000)
+      expect([sizes, registry.lookup('Api').ok]).toEqual([[1, 0], false])
+    })
+  })
+})
