@@ -10,10 +10,10 @@ import { PageContext } from './ui/page-context.ts'
 import { Empty, Panel, ViewTitle } from './ui/parts.tsx'
 import { keepReadToken, readToken, TokenForm } from './ui/token-form.tsx'
 import { useDoctor } from './ui/use-doctor.ts'
-import { useLevers } from './ui/use-levers.ts'
 import { useRoute } from './ui/use-route.ts'
 import { ClusterView } from './views/cluster.tsx'
 import { EventsView } from './views/events.tsx'
+import { AbandonedLevers } from './views/lever-notes.tsx'
 import { LeversView } from './views/levers.tsx'
 import { NodeView } from './views/node.tsx'
 import { NodesView } from './views/nodes.tsx'
@@ -30,11 +30,10 @@ export function App({
   readonly store: Store
   readonly state: PageState
 }): VNode {
-  const { link, status, instances, stale, nodes, events } = state
+  const { link, status, instances, stale, nodes, levers, abandoned, events } = state
   const [route, setParams] = useRoute()
   const [adminToken, setAdminToken] = useState('')
   const doctor = useDoctor(api, state)
-  const [levers, refreshLevers] = useLevers(api, status)
   const unavailable = status?.unavailable.map(({ name }) => name) ?? []
   const services = useMemo(
     () => instances && nodes && servicesOf(instances, stale, nodes, unavailable, status?.frozen),
@@ -52,7 +51,7 @@ export function App({
   return (
     <>
       <Header state={state} view={route.view} alerts={alerts} />
-      <main>
+      <main class={link.kind === 'lost' ? 'offline' : undefined}>
         <Banners state={state} />
         {link.kind === 'unauthorized' ? (
           <>
@@ -76,7 +75,6 @@ export function App({
               nodes,
               events,
               levers,
-              refreshLevers,
               doctor,
               adminToken,
               setAdminToken,
@@ -84,6 +82,7 @@ export function App({
               setParams,
             }}
           >
+            <AbandonedLevers levers={abandoned} />
             <View key={hrefOf(route.view, route.subject)} route={route} />
           </PageContext.Provider>
         ) : (

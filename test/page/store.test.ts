@@ -38,6 +38,7 @@ class Scene {
           this.snapshots++
           return new Promise((resolve, reject) => (this.#request = { resolve, reject }))
         },
+        levers: () => Promise.resolve([]),
         lastRecords: () => Promise.resolve([]),
         nodes: () => Promise.resolve([]),
         explain: (name, query) => {
@@ -69,7 +70,7 @@ class Scene {
   readonly steps = {
     deliver: () =>
       this.#stream?.enqueue(
-        new TextEncoder().encode(`event: status\ndata: {}\n\n${this.#queued.splice(0).join('')}`),
+        new TextEncoder().encode(`event: status\ndata: {"levers": []}\n\n${this.#queued.splice(0).join('')}`),
       ),
     overflow: () => void (this.#queued = ['event: reset\nid: e:1\ndata: {}\n\n']),
     take: () => {

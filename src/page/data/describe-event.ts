@@ -1,7 +1,9 @@
 import type { JournalRecord } from '../../registry/operations/journal/types.ts'
+import type { Lever, LeverAuthor } from '../../registry/api/levers.ts'
 import type { Instance } from '../../registry/api/types.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
 import { hostAndPort, nodeLabel, type Tone } from './format.ts'
+import { describeLever, whereOf, type Known } from './lever-kinds.ts'
 import { parseJson } from './parse-json.ts'
 import { toneOfEvent } from './tones.ts'
 
@@ -9,7 +11,7 @@ import { toneOfEvent } from './tones.ts'
 export interface EventLine {
   readonly name: string
   readonly tone: Tone
-  /** The service or node that the event is about. */
+  /** The service, node or lever that the event is about. */
   readonly subject: string
   readonly detail: string
 }
@@ -31,20 +33,29 @@ interface Payload {
   readonly reason?: string
   readonly silent?: number
   readonly known?: number
+  readonly lever?: Lever
+  /** The node that released the lever. */
+  readonly by?: LeverAuthor
 }
 
 /**
  * Describes an event of the stream in words.
  *
  * @param data - the payload as JSON. Throws when it is not valid JSON.
+ * @param getKnown - called only for a lever, to name the instance or the node that it has as an id.
  */
-export function describeEvent(name: string, data: string): EventLine {
+export function describeEvent(
+  name: string,
+  data: string,
+  getKnown: () => Known = () => ({ services: [], nodes: [] }),
+): EventLine {
   const payload = parseJson(data) as Payload
+  const { lever } = payload
   return {
     name,
     tone: toneOfEvent(name, payload.reason),
-    subject: subjectOf(payload),
-    detail: detailOf(name, payload),
+    subject: lever ? describeLever(lever, getKnown()) : subjectOf(payload),
+    detail: lever ? leverDetailOf(lever, payload) : detailOf(name, payload),
   }
 }
 
@@ -73,6 +84,14 @@ function detailOf(name: string, payload: Payload): string {
   if (instance !== undefined && previous !== undefined) return `${place}: ${changes(instance, previous)}`
   const more = reason ?? (name === 'service_up' ? instance?.state : undefined)
   return [place, more].filter(Boolean).join(', ')
+}
+
+/** `reason` says why the lever ended. Without one, it was pulled. */
+function leverDetailOf(lever: Lever, { reason, by = lever.by }: Payload): string {
+  const pulled = `lever ${lever.id}, pulled by ${nodeLabel(lever.by.id, lever.by.name)} ${whereOf(lever)}`
+  if (reason === undefined) return `${pulled}: ${lever.reason}`
+  if (reason === 'released') return `${pulled}, released by ${nodeLabel(by.id, by.name)}`
+  return `${pulled}, ${reason === 'abandoned' ? 'ended because that node closed or restarted' : reason}`
 }
 
 /** `state ready → draining, metadata`: shows text and numbers before and after, and other fields by name only. */

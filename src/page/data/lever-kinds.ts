@@ -85,6 +85,13 @@ export interface LeverData {
   readonly scope?: string | undefined
 }
 
+/** Whether other nodes are to obey the lever. */
+export const isForCluster = ({ scope }: LeverData): boolean => scope !== 'node'
+
+/** The scope of a lever in words. */
+export const whereOf = (lever: LeverData): string =>
+  isForCluster(lever) ? 'for the cluster' : 'on this node only'
+
 const valuesOf = (lever: LeverData): ReadonlyMap<string, unknown> => new Map(Object.entries(lever))
 
 /** The spec for the values of the form. Empty fields, and those of other kinds, are left out. */
@@ -105,21 +112,44 @@ export function textOf(lever: LeverData, field: string): string | undefined {
 }
 
 /** What the page knows of the cluster. */
-interface Known {
+export interface Known {
   readonly services: readonly Service[]
   readonly nodes: readonly NodeInfo[]
 }
 
-/** Whether an instance matches all fields of an `out-of-service`. */
+/** Nodes ignore build metadata when they compare versions: `1.2.0+5` is `1.2.0`. */
+const withoutBuild = (version: string): string => version.replace(/\+.*/s, '')
+
+/** Whether an instance matches all fields of a lever. `actsOn` is the same rule on a node. */
 function matcherOf(lever: LeverData): (row: InstanceRow) => boolean {
-  const [service, version, node, id] = ['service', 'version', 'node', 'instance'].map((field) =>
+  const [service, version, zone, node, id] = ['service', 'version', 'zone', 'node', 'instance'].map((field) =>
     textOf(lever, field),
   )
   return ({ instance, nodeName }) =>
     (id ?? instance.id) === instance.id &&
     (service ?? instance.name) === instance.name &&
-    (version ?? instance.version) === instance.version &&
+    (zone ?? instance.zone) === instance.zone &&
+    (version === undefined || withoutBuild(version) === withoutBuild(instance.version)) &&
     (node === undefined || node === instance.node || node === nodeName)
+}
+
+/** A warning for a lever that acts on nothing, with the likely cause. Undefined: an instance matches, or it needs none. */
+export function idleWarningOf(lever: LeverData, { services, nodes }: Known): string | undefined {
+  if (lever.kind === 'freeze' || lever.kind === 'add-instance') return undefined
+  const matches = matcherOf(lever)
+  // The node that owns an instance runs its probes.
+  const owner =
+    lever.kind === 'ignore-probe' && lever.scope === 'node' ? nodes.find(({ self }) => self) : undefined
+  const actsOn = (row: InstanceRow): boolean =>
+    matches(row) && (owner?.id ?? row.instance.node) === row.instance.node
+  if (services.some(({ rows }) => rows.some(actsOn))) return undefined
+  const cause =
+    textOf(lever, 'instance') !== undefined
+      ? 'If the process of the instance has restarted, it has a new instance, which this lever does not take out.'
+      : owner === undefined
+        ? 'Check its spelling. It acts on instances that appear later.'
+        : 'On this node only, it acts only on the instances that this node has registered.'
+  return `The lever matches no instance now, so it has no effect. ${cause}`
 }
 
 /** `Mail 1.2.0 on post-1 at 10.0.0.7:25`. Undefined if the lever names no instance, or none that is known. */

@@ -1,10 +1,13 @@
+import type { Lever, LeverEndReason } from '../../registry/api/levers.ts'
 import type { Instance } from '../../registry/api/types.ts'
 import type { Clock, Random } from '../../base/time/clock.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
 import type { NodeStatus } from '../../http/streams/status.ts'
 import type { Api } from './api.ts'
+import { servicesOf } from './catalog.ts'
 import { Connection, type StreamEvent } from './connection.ts'
 import { describeEvent, describeRecord, type EventLine } from './describe-event.ts'
+import type { Known } from './lever-kinds.ts'
 import { messageOf } from './read-error.ts'
 import { parseJson } from './parse-json.ts'
 import { Refresher } from './refresher.ts'
@@ -12,6 +15,8 @@ import { Replica } from './replica.ts'
 import { StaleInstances } from './stale-instances.ts'
 
 const MAX_EVENTS = 200
+/** As many as one node can have pulled. */
+const MAX_ABANDONED = 64
 /** A burst of events is shown together. */
 const PUBLISH_MS = 200
 
@@ -32,6 +37,10 @@ export interface PageState {
   /** Instances that lookups with `keep-last` still return. */
   readonly stale: readonly Instance[]
   readonly nodes: readonly NodeInfo[] | undefined
+  /** The levers in force, oldest first. */
+  readonly levers: readonly Lever[] | undefined
+  /** Levers that the page has seen end, because the node that pulled them closed or restarted. */
+  readonly abandoned: readonly Lever[]
   /** Newest first: the events of the stream, then earlier records of the journal. `at`: ms since the epoch. */
   readonly events: readonly (EventLine & { readonly number: number; readonly at: number })[]
 }
@@ -45,11 +54,20 @@ const INITIAL_STATE: PageState = {
   instances: undefined,
   stale: [],
   nodes: undefined,
+  levers: undefined,
+  abandoned: [],
   events: [],
 }
 
+/** The fields of events that change the state. */
+interface Payload {
+  readonly instance?: Instance
+  readonly lever?: Lever
+  readonly reason?: LeverEndReason
+}
+
 export interface StoreOptions {
-  readonly api: Pick<Api, 'events' | 'services' | 'nodes' | 'explain' | 'lastRecords'>
+  readonly api: Pick<Api, 'events' | 'services' | 'nodes' | 'levers' | 'explain' | 'lastRecords'>
   readonly clock: Clock
   readonly random: Random
   readonly onChange: (state: PageState) => void
@@ -61,7 +79,7 @@ export class Store {
   readonly #connection: Connection
   readonly #replica = new Replica()
   readonly #staleInstances: StaleInstances
-  readonly #readers: Readonly<Record<'instances' | 'nodes' | 'stale' | 'journal', Refresher>>
+  readonly #readers: Readonly<Record<'instances' | 'nodes' | 'levers' | 'stale' | 'journal', Refresher>>
   readonly #publisher: Refresher
   /** Messages of the reads that failed, by reader. */
   readonly #problems = new Map<string, string>()
@@ -71,6 +89,8 @@ export class Store {
   #hasJournal = false
   /** When the stream began, on the clock of the node. Undefined: it has not. */
   #beganAt: number | undefined
+  /** What the page knew before the stream was interrupted, until it knows whether the node has restarted meanwhile. */
+  #beforeBreak: Pick<PageState, 'nodes' | 'levers'> | undefined
 
   constructor(options: StoreOptions) {
     const { api, clock, random } = options
@@ -81,7 +101,8 @@ export class Store {
     this.#readers = {
       instances: this.#reader('instances', 2_000, Infinity, () => this.#readInstances()),
       // Events tell of most changes of a node, but not of its name or the end of its flapping.
-      nodes: this.#reader('nodes', 1_000, 30_000, async () => this.#set({ nodes: await api.nodes() })),
+      nodes: this.#reader('nodes', 1_000, 30_000, () => this.#readNodes()),
+      levers: this.#reader('levers', 1_000, Infinity, async () => this.#set({ levers: await api.levers() })),
       stale: this.#reader('stale', 1_000, 10_000, () => this.#readStale()),
       journal: this.#reader('journal', 2_000, Infinity, () => this.#readJournal()),
     }
@@ -124,9 +145,20 @@ export class Store {
     this.#readers.nodes.request()
   }
 
+  /** Reads the levers again, sooner than the node would tell of a change. */
+  refreshLevers(): void {
+    this.#readers.levers.request()
+  }
+
+  /** Empties `abandoned`. */
+  forgetAbandoned(): void {
+    this.#set({ abandoned: [] })
+  }
+
   #receive({ name, data }: StreamEvent): void {
-    const { instances, nodes, stale, journal } = this.#readers
+    const { instances, nodes, levers, stale, journal } = this.#readers
     if (this.#state.link.kind !== 'open') {
+      this.#beforeBreak ??= this.#state
       this.#set({ link: { kind: 'open' } })
       nodes.request()
       journal.request()
@@ -136,6 +168,7 @@ export class Store {
       const status = JSON.parse(data) as NodeStatus
       this.#beganAt ??= status.at
       this.#set({ status })
+      if (this.#state.levers?.map(({ id }) => id).join() !== status.levers.join()) levers.request()
       return
     }
     if (name === 'begin' || name === 'reset') {
@@ -144,9 +177,10 @@ export class Store {
       instances.request()
       if (name === 'begin') return
     }
-    const line = describeEvent(name, data)
-    const { instance } = parseJson(data) as { readonly instance?: Instance }
+    const line = describeEvent(name, data, () => this.#known())
+    const { instance, lever, reason } = parseJson(data) as Payload
     if (instance !== undefined) this.#replica.set(instance.id, name === 'service_down' ? undefined : instance)
+    else if (lever !== undefined) this.#leverChanged(lever, reason)
     else if (name === 'service_stale') this.#staleInstances.add(line.subject)
     else nodes.request()
     if (instance === undefined || this.#state.stale.some((each) => each.name === instance.name))
@@ -154,6 +188,34 @@ export class Store {
     const { events } = this.#state
     const added = { ...line, number: (events[0]?.number ?? 0) + 1, at: this.#options.clock.wallNow() }
     this.#set({ events: [added, ...events.slice(0, MAX_EVENTS - 1)] })
+  }
+
+  #known(): Known {
+    const { stale, nodes = [] } = this.#state
+    return { services: servicesOf(this.#replica.instances ?? [], stale, nodes, []), nodes }
+  }
+
+  /** @param end - undefined: the lever was pulled. */
+  #leverChanged(lever: Lever, end: LeverEndReason | undefined): void {
+    const others = this.#state.levers?.filter(({ id }) => id !== lever.id)
+    this.#set({ levers: others && end === undefined ? [...others, lever] : others })
+    if (end === 'abandoned') this.#abandon([lever])
+  }
+
+  #abandon(levers: readonly Lever[]): void {
+    this.#set({ abandoned: [...this.#state.abandoned, ...levers].slice(-MAX_ABANDONED) })
+  }
+
+  /** The node of the page sends no event for the levers that end with its own process. */
+  async #readNodes(): Promise<void> {
+    const before = this.#beforeBreak
+    const nodes = await this.#options.api.nodes()
+    this.#set({ nodes })
+    if (before === undefined) return
+    this.#beforeBreak = undefined
+    const [was, is] = [before.nodes, nodes].map((all) => all?.find(({ self }) => self))
+    if (was !== undefined && (was.id !== is?.id || was.incarnation !== is.incarnation))
+      this.#abandon(before.levers?.filter(({ by }) => by.id === was.id) ?? [])
   }
 
   async #readInstances(): Promise<void> {

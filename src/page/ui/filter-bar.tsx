@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useMemo } from 'preact/hooks'
 import { compareVersions, stateOf, type InstanceRow } from '../data/catalog.ts'
-import { FILTER_FIELDS, isFiltering, prepareSearch } from '../data/filter.ts'
+import { FILTER_FIELDS, isFiltering, prepareSearch, type Filter } from '../data/filter.ts'
 import { compareText } from '../data/format.ts'
 import { usePage } from './page-context.ts'
 
@@ -30,19 +30,23 @@ export function FilterBar({
   rows,
   hint,
   result,
+  onChange,
 }: {
   readonly rows?: readonly InstanceRow[]
   /** What the words are searched in. */
   readonly hint: string
   /** Says how much is shown. */
   readonly result: string
+  /** Writes a change of the filter into the address. Default: `setParams`. */
+  readonly onChange?: (changes: Filter) => void
 }): VNode {
   const {
     route: { params },
     setParams,
   } = usePage()
+  const change = onChange ?? setParams
   const clear = (): void => {
-    setParams(Object.fromEntries(FILTER_FIELDS.map((field) => [field, ''])))
+    change(Object.fromEntries(FILTER_FIELDS.map((field) => [field, ''])))
     document.getElementById('filter')?.focus()
   }
   return (
@@ -58,11 +62,11 @@ export function FilterBar({
           aria-keyshortcuts="/"
           value={params['q'] ?? ''}
           onFocus={() => prepareSearch(rows ?? [])}
-          onInput={({ currentTarget }) => setParams({ q: currentTarget.value })}
-          onKeyDown={({ key }) => key === 'Escape' && setParams({ q: '' })}
+          onInput={({ currentTarget }) => change({ q: currentTarget.value })}
+          onKeyDown={({ key }) => key === 'Escape' && change({ q: '' })}
         />
       </label>
-      {rows && FIELDS.map((field) => <Choice rows={rows} {...field} />)}
+      {rows && FIELDS.map((field) => <Choice rows={rows} onChange={change} {...field} />)}
       {isFiltering(params) && (
         <button type="button" onClick={clear}>
           Clear
@@ -79,9 +83,12 @@ function Choice({
   label,
   read,
   compare,
-}: (typeof FIELDS)[number] & { readonly rows: readonly InstanceRow[] }): VNode {
-  const { route, setParams } = usePage()
-  const chosen = route.params[field] ?? ''
+  onChange,
+}: (typeof FIELDS)[number] & {
+  readonly rows: readonly InstanceRow[]
+  readonly onChange: (changes: Filter) => void
+}): VNode {
+  const chosen = usePage().route.params[field] ?? ''
   const options = useMemo(() => {
     const values = new Set([chosen])
     for (const row of rows) if (values.add(read(row) ?? '').size > MAX_CHOICES) break
@@ -98,7 +105,7 @@ function Choice({
       <select
         aria-label={label}
         value={chosen}
-        onChange={({ currentTarget }) => setParams({ [field]: currentTarget.value })}
+        onChange={({ currentTarget }) => onChange({ [field]: currentTarget.value })}
       >
         <option value="">all</option>
         {options}

@@ -1,6 +1,5 @@
 import { createContext } from 'preact'
 import { useContext } from 'preact/hooks'
-import type { Lever } from '../../registry/api/levers.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
 import type { NodeStatus } from '../../http/streams/status.ts'
 import type { Api } from '../data/api.ts'
@@ -8,7 +7,6 @@ import type { Service } from '../data/catalog.ts'
 import type { Params, Route } from '../data/route.ts'
 import type { PageState, Store } from '../data/store.ts'
 import type { Doctor } from './use-doctor.ts'
-import type { Reading } from './use-read.ts'
 
 /** What every view can use. Views are shown only after the first data has arrived. */
 export interface Page {
@@ -18,9 +16,7 @@ export interface Page {
   readonly services: readonly Service[]
   readonly nodes: readonly NodeInfo[]
   readonly events: PageState['events']
-  readonly levers: Reading<readonly Lever[]>
-  /** Reads the levers again, sooner than the status of the node would tell of a change. */
-  readonly refreshLevers: () => void
+  readonly levers: PageState['levers']
   readonly doctor: Doctor
   /** Kept only in memory. '': the user has not entered it. */
   readonly adminToken: string

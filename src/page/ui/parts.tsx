@@ -53,7 +53,9 @@ export function Panel({
   return (
     <section class="panel" aria-labelledby={id}>
       <div class="panel-title">
-        <h2 id={id}>{title}</h2>
+        <h2 id={id} tabIndex={-1}>
+          {title}
+        </h2>
         {aside}
       </div>
       {children}

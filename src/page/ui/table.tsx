@@ -18,6 +18,8 @@ export interface Column<Row> {
   readonly width: string
   /** The track on a narrow screen. Default: the column is hidden there. */
   readonly narrow?: string
+  /** On a narrow screen, the cell is a second line of its row. For the last column that is shown there. */
+  readonly isSecondLine?: boolean
   readonly cell: (row: Row) => ComponentChildren
   /** Default: the column cannot be sorted. */
   readonly compare?: (a: Row, b: Row) => number
@@ -30,9 +32,9 @@ export interface TableProps<Row> {
   readonly keyOf: (row: Row) => string
   /** Shown when there is no row. */
   readonly empty: ComponentChildren
-  /** Title of the column that sorts until the parameter `sort` of the address names another. Default: no sorting. */
-  readonly sortedBy?: string
-  /** Key of a row that is marked. */
+  /** The result of `useSort`, by which the caller has sorted the rows. Default: no column is marked as sorting. */
+  readonly sort?: string
+  /** Key of a row that is marked. The table opens with this row in sight. */
   readonly selected?: string | undefined
 }
 
@@ -43,17 +45,19 @@ export interface TableProps<Row> {
 export function Table<Row>({
   label,
   columns,
-  rows: unsorted,
+  rows,
   keyOf,
   empty,
-  sortedBy,
+  sort = '',
   selected,
 }: TableProps<Row>): VNode {
-  const { route, setParams } = usePage()
-  const sort = sortedBy === undefined ? '' : (route.params['sort'] ?? sortedBy.toLowerCase())
-  const rows = useMemo(() => sorted(unsorted, columns, sort), [unsorted, columns, sort])
+  const { setParams } = usePage()
   const [firstSeen, setFirstSeen] = useState(0)
   const { element, current, hadFocus, ...handlers } = useCurrentRow(rows, keyOf)
+  useLayoutEffect(() => {
+    const at = selected === undefined ? 0 : rows.findIndex((row) => keyOf(row) === selected)
+    if (at > SPARE_ROWS) element.current?.scrollTo({ top: (at - SPARE_ROWS) * ROW_PX })
+  }, [])
   const maxHeight = Math.max(MIN_HEIGHT_PX, innerHeight - SURROUNDING_PX)
   const seenRows = Math.ceil(maxHeight / ROW_PX)
   const from = Math.max(0, Math.min(firstSeen, rows.length - seenRows) - SPARE_ROWS)
@@ -127,11 +131,18 @@ function useSlots(keys: readonly string[], mayReuse: boolean): ReadonlyMap<strin
   return state.slots
 }
 
-const classOf = ({ narrow }: { readonly narrow?: string }): string | undefined =>
-  narrow === undefined ? 'wide-only' : undefined
+const classOf = <Row,>({ narrow, isSecondLine }: Column<Row>): string | undefined =>
+  isSecondLine ? 'second-line' : narrow === undefined ? 'wide-only' : undefined
+
+/** The order that the user has chosen, or else that of the column with this title. */
+export const useSort = (title: string): string => usePage().route.params['sort'] ?? title.toLowerCase()
 
 /** `sort` is the title of a column in lower case. A `-` before it reverses the order. */
-function sorted<Row>(rows: readonly Row[], columns: readonly Column<Row>[], sort: string): readonly Row[] {
+export function sorted<Row>(
+  rows: readonly Row[],
+  columns: readonly Column<Row>[],
+  sort: string,
+): readonly Row[] {
   const compare = columns.find(({ title }) => title.toLowerCase() === sort.replace(/^-/, ''))?.compare
   if (compare === undefined) return rows
   return rows.toSorted(sort.startsWith('-') ? (a, b) => compare(b, a) : compare)

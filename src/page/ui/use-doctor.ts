@@ -13,8 +13,8 @@ const OLD_AFTER_MS = 60_000
 /** The last examination, which all views share. A failed run keeps the examination before it. */
 export interface Doctor extends Reading<Examination> {
   readonly isRunning: boolean
-  /** Why the examination may be out of date. `changed`: the page has seen the cluster change since it began. */
-  readonly doubt: 'changed' | 'old' | undefined
+  /** Why the examination may be out of date. `changed`: the page has seen the cluster change since it began. `offline`: it would not see a change. */
+  readonly doubt: 'offline' | 'changed' | 'old' | undefined
   /** Examines the cluster, unless a run is in progress or has started within `maxAgeMs`. */
   readonly run: (maxAgeMs?: number) => void
 }
@@ -49,6 +49,7 @@ export function useDoctor(api: Api, page: PageState): Doctor {
     )
   }
   const doubtOf = ({ at, tookMs }: Examination): Doctor['doubt'] => {
+    if (page.link.kind === 'lost') return 'offline'
     if (state.situation !== present.current) return 'changed'
     return (page.status?.at ?? at) - at - tookMs > OLD_AFTER_MS ? 'old' : undefined
   }

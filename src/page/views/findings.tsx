@@ -47,13 +47,13 @@ export function DoctorControl(): VNode {
 export function DoctorNote(): VNode | undefined {
   const { value, doubt } = usePage().doctor
   if (value === undefined || doubt === undefined) return undefined
-  return (
-    <p class="banner warn">
-      {doubt === 'changed'
-        ? `The cluster has changed since the doctor ran at ${timeOfDay(value.at)}. The page runs it again.`
-        : `This result is old: the doctor ran at ${timeOfDay(value.at)}. Run it again.`}
-    </p>
-  )
+  const time = timeOfDay(value.at)
+  const notes = {
+    offline: `The doctor ran at ${time}. While the page is offline, it does not know whether this result still holds.`,
+    changed: `The cluster has changed since the doctor ran at ${time}. The page runs it again.`,
+    old: `This result is old: the doctor ran at ${time}. Run it again.`,
+  }
+  return <p class="banner warn">{notes[doubt]}</p>
 }
 
 /** Findings in their order of gravity. Each opens to its evidence, cause and advice. The first is open. */

@@ -9,13 +9,13 @@ import {
   toneOfState,
   type InstanceRow,
 } from '../data/catalog.ts'
-import { isFiltering, rowMatcher } from '../data/filter.ts'
+import { isFiltering, rowMatcher, type Filter } from '../data/filter.ts'
 import { compareText, counted, dayAndTime, number } from '../data/format.ts'
 import { hrefOf } from '../data/route.ts'
 import { FilterBar } from '../ui/filter-bar.tsx'
 import { usePage } from '../ui/page-context.ts'
 import { Copy, Copyable, Empty, Facts, Link, NodeLink, Panel, ServiceLink, Tag } from '../ui/parts.tsx'
-import { Table, type Column } from '../ui/table.tsx'
+import { sorted, Table, useSort, type Column } from '../ui/table.tsx'
 
 const gravityOf = (row: InstanceRow): number =>
   Math.min(GRAVITY[toneOfState(stateOf(row))], row.doubt ? GRAVITY.warn : GRAVITY.good)
@@ -58,7 +58,8 @@ const COLUMNS: readonly Column<InstanceRow>[] = [
   {
     title: 'Address',
     width: '3fr',
-    cell: ({ instance: { address } }) => address && <Copyable text={address} what="the address" />,
+    isSecondLine: true,
+    cell: (row) => <Address row={row} />,
   },
   {
     title: 'Zone',
@@ -80,13 +81,21 @@ export function Instances({
   readonly last?: Column<InstanceRow> | undefined
   readonly empty: string
 }): VNode {
-  const { params } = usePage().route
+  const {
+    route: { params },
+    setParams,
+  } = usePage()
   const columns = useMemo(() => [first, ...COLUMNS, ...(last ? [last] : [])], [first, last])
-  const ordered = useMemo(() => rows.toSorted(first.compare), [rows, first])
+  const sort = useSort('State')
+  const ordered = useMemo(() => sorted(rows.toSorted(first.compare), columns, sort), [rows, columns, sort])
   const shown = useMemo(() => ordered.filter(rowMatcher(params)), [ordered, params])
   const chosen = params['instance']
-  const worst = useMemo(() => ordered.find((row) => gravityOf(row) === GRAVITY.bad) ?? ordered[0], [ordered])
-  const detailed = chosen === undefined ? worst : rows.find(({ instance }) => instance.id === chosen)
+  const chosenRow = useMemo(() => rows.find(({ instance }) => instance.id === chosen), [rows, chosen])
+  const isChoiceShown = (filter: Filter): boolean => chosenRow !== undefined && rowMatcher(filter)(chosenRow)
+  // If the chosen instance leaves the table by itself, no other one takes its place under the button that takes it out.
+  const detailed = chosen === undefined ? shown[0] : isChoiceShown(params) ? chosenRow : undefined
+  const changeFilter = (changes: Filter): void =>
+    setParams(isChoiceShown({ ...params, ...changes }) ? changes : { ...changes, instance: '' })
   return (
     <>
       <Panel title="Instances">
@@ -94,6 +103,7 @@ export function Instances({
           <FilterBar
             rows={rows}
             hint="version, node, address"
+            onChange={changeFilter}
             result={`${isFiltering(params) ? `${number(shown.length)} of ` : ''}${counted(rows.length, 'instance')}`}
           />
         )}
@@ -102,12 +112,14 @@ export function Instances({
           columns={columns}
           rows={shown}
           keyOf={({ instance }) => instance.id}
-          sortedBy="State"
+          sort={sort}
           selected={detailed?.instance.id}
           empty={rows.length > 0 ? 'No instance matches the filter. Change it, or clear it.' : empty}
         />
       </Panel>
-      {(detailed ?? chosen) !== undefined && <Details row={detailed} chosen={chosen} />}
+      {(detailed ?? chosen) !== undefined && (
+        <Details row={detailed} chosen={chosen} isGone={chosenRow === undefined} />
+      )}
     </>
   )
 }
@@ -115,6 +127,17 @@ export function Instances({
 function DetailLink({ row, text }: { readonly row: InstanceRow; readonly text: string }): VNode {
   const { view, subject, params } = usePage().route
   return <Link href={hrefOf(view, subject, { ...params, instance: row.instance.id })}>{text}</Link>
+}
+
+/** Instances of one node may differ in nothing but their ids. So one without an address shows the ends of its node's id and its own. */
+function Address({ row: { instance } }: { readonly row: InstanceRow }): VNode {
+  const { address, node, id } = instance
+  if (address !== undefined) return <Copyable text={address} what="the address" />
+  return (
+    <span class="soft" title={id}>
+      no address, id {`…${node.slice(-6)}/…${id.slice(id.lastIndexOf('/'))}`}
+    </span>
+  )
 }
 
 function State({ row }: { readonly row: InstanceRow }): VNode {
@@ -162,9 +185,12 @@ const describeCalls = ({ timeoutMs, retry }: CallOptions): string =>
 function Details({
   row,
   chosen,
+  isGone,
 }: {
   readonly row: InstanceRow | undefined
   readonly chosen: string | undefined
+  /** Why there is no row. Otherwise the filter hides it. */
+  readonly isGone: boolean
 }): VNode {
   const element = useRef<HTMLDivElement>(null)
   useLayoutEffect(() => {
@@ -174,7 +200,11 @@ function Details({
     return (
       <div ref={element}>
         <Panel title="Instance">
-          <Empty>The chosen instance is gone.</Empty>
+          <Empty>
+            {isGone
+              ? 'The chosen instance is gone.'
+              : 'The chosen instance does not match the filter. Choose a row, or change the filter.'}
+          </Empty>
         </Panel>
       </div>
     )

@@ -1,19 +1,28 @@
 import type { VNode } from 'preact'
-import { useMemo, useState } from 'preact/hooks'
-import type { Lever } from '../../registry/api/levers.ts'
+import { useLayoutEffect, useMemo, useState } from 'preact/hooks'
+import type { Lever, LeverAuthor } from '../../registry/api/levers.ts'
 import { OBEDIENCE_SURVEY_MS, obedienceOf } from '../../registry/api/obedience.ts'
 import type { Examination } from '../../registry/operations/doctor/types.ts'
 import { duration, nodeLabel, sentence, timeOfDay } from '../data/format.ts'
-import { describeLever, impactOf, LEVER_KINDS, specOf, textOf, type LeverData } from '../data/lever-kinds.ts'
+import {
+  impactOf,
+  isForCluster,
+  LEVER_KINDS,
+  specOf,
+  textOf,
+  whereOf,
+  type LeverData,
+} from '../data/lever-kinds.ts'
 import { fingerprintOf } from '../data/node-health.ts'
 import { isTokenRefused, messageOf } from '../data/read-error.ts'
-import { hrefOf } from '../data/route.ts'
-import type { InstanceRow } from '../data/catalog.ts'
+import type { Params } from '../data/route.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Empty, Facts, Panel, ViewTitle } from '../ui/parts.tsx'
 import { Question, type Action } from '../ui/question.tsx'
 import { TokenForm } from '../ui/token-form.tsx'
+import { useKeptFocus } from '../ui/use-kept-focus.ts'
 import { useRead, type Reading } from '../ui/use-read.ts'
+import { Description, useIdleWarning } from './lever-notes.tsx'
 
 const MINUTES = [5, 15, 30, 60, 240]
 const DEFAULT_MINUTES = '15'
@@ -25,6 +34,8 @@ type Draft = LeverData & { readonly reason: string; readonly forMs: number }
 interface Note {
   readonly text: string
   readonly lever?: string
+  /** The values of the form from which that lever was pulled. */
+  readonly form?: Params
   readonly isError?: boolean
 }
 
@@ -34,15 +45,6 @@ type LeverAction = Omit<Action, 'run' | 'details'> & {
   readonly run: () => Promise<Note>
 }
 
-function Description({ lever }: { readonly lever: LeverData }): VNode {
-  const { services, nodes } = usePage()
-  return <bdi>{useMemo(() => describeLever(lever, { services, nodes }), [lever, services, nodes])}</bdi>
-}
-
-const isForCluster = ({ scope }: LeverData): boolean => scope !== 'node'
-
-const whereOf = (lever: LeverData): string => (isForCluster(lever) ? 'for the cluster' : 'on this node only')
-
 /**
  * Asks all nodes for their administrators: when a question opens or closes, and when a node changes. A node can also reload
  * its list, which no event tells, so it asks every 30 s too.
@@ -50,7 +52,7 @@ const whereOf = (lever: LeverData): string => (isForCluster(lever) ? 'for the cl
 function useSurvey(isAsking: boolean): Reading<Examination> {
   const { api, nodes, levers } = usePage()
   return useRead(() => api.examine(OBEDIENCE_SURVEY_MS), {
-    key: isAsking || levers.value?.some(isForCluster) ? 'survey' : undefined,
+    key: isAsking || levers?.some(isForCluster) ? 'survey' : undefined,
     revision: `${isAsking} ${fingerprintOf(nodes)}`,
     minIntervalMs: 5_000,
     everyMs: 30_000,
@@ -86,12 +88,18 @@ function Obeying({
 
 /** The levers in force. Who has the admin token can pull and release them, each after a question. */
 export function LeversView(): VNode {
-  const { api, levers, refreshLevers, adminToken, setAdminToken } = usePage()
+  const { api, store, levers, adminToken, setAdminToken, route, setParams } = usePage()
   const [action, setAction] = useState<LeverAction>()
   const [refusal, setRefusal] = useState('')
   const [note, setNote] = useState<Note>()
   const survey = useSurvey(action !== undefined)
-  const isNoteTrue = note?.lever === undefined || levers.value?.some(({ id }) => id === note.lever)
+  const isNoteTrue = note?.lever === undefined || levers?.some(({ id }) => id === note.lever)
+  useKeptFocus()
+  // A filled form invites a second pull. An answer may come late, when the user is typing the next lever.
+  useLayoutEffect(() => {
+    if (note?.form === route.params)
+      setParams(Object.fromEntries(Object.keys(note.form).map((name) => [name, ''])))
+  }, [note])
   const ask = (next: LeverAction): void => {
     setNote(undefined)
     setAction(next)
@@ -104,13 +112,17 @@ export function LeversView(): VNode {
         setRefusal(messageOf(error))
         setAdminToken('')
       })
-      .finally(refreshLevers)
+      .finally(() => store.refreshLevers())
   const pull = (draft: Draft): void =>
     ask({
       question: `Pull this lever ${whereOf(draft)}?`,
       details: (latest) => <Review draft={draft} survey={latest} />,
       answer: 'Pull the lever',
-      run: async () => ({ text: 'The lever is pulled.', lever: (await api.pull(draft, adminToken)).id }),
+      run: async () => ({
+        text: 'The lever is pulled.',
+        lever: (await api.pull(draft, adminToken)).id,
+        form: route.params,
+      }),
     })
   const release = (lever: Lever): void =>
     ask({
@@ -138,9 +150,9 @@ export function LeversView(): VNode {
       </ViewTitle>
       <div class="columns">
         <Panel title="In force">
-          {levers.value?.length ? (
+          {levers?.length ? (
             <ul class="levers">
-              {levers.value.map((lever) => (
+              {levers.map((lever) => (
                 <li key={lever.id}>
                   <LeverText lever={lever} />
                   {adminToken !== '' && (
@@ -148,16 +160,14 @@ export function LeversView(): VNode {
                       Release…
                     </button>
                   )}
+                  <IdleWarning lever={lever} />
                   {isForCluster(lever) && <Obeying author={lever.by.id} survey={survey} />}
                 </li>
               ))}
             </ul>
           ) : (
             <Empty>
-              {levers.error ??
-                (levers.value
-                  ? 'No lever is in force. Lookups follow what the nodes say.'
-                  : 'Reading the levers…')}
+              {levers ? 'No lever is in force. Lookups follow what the nodes say.' : 'Reading the levers…'}
             </Empty>
           )}
         </Panel>
@@ -207,19 +217,37 @@ export function LeversView(): VNode {
 function Review({ draft, survey }: { readonly draft: Draft; readonly survey: Reading<Examination> }): VNode {
   const { services, status } = usePage()
   const impact = useMemo(() => impactOf(draft, services), [draft, services])
+  const warning = useIdleWarning(draft)
   return (
     <>
       <Facts
         facts={[
           ['What', <Description lever={draft} />],
           ['Why', draft.reason],
-          ['Ends after', duration(draft.forMs)],
+          ['Ends after', `${duration(draft.forMs)}, ${earlyEndOf(status.node)}`],
         ]}
       />
-      {impact && <p class={`banner ${impact.isGrave ? 'bad' : 'neutral'}`}>{impact.text}</p>}
+      {warning === undefined ? (
+        impact && <p class={`banner ${impact.isGrave ? 'bad' : 'neutral'}`}>{impact.text}</p>
+      ) : (
+        <p class="banner warn">{warning}</p>
+      )}
+      {warning === undefined && textOf(draft, 'instance') !== undefined && (
+        <p class="soft">
+          If the process of this instance restarts, it gets calls again. To keep it out, name its service and
+          its node instead.
+        </p>
+      )}
       {isForCluster(draft) && <Obeying author={status.node.id} survey={survey} />}
     </>
   )
+}
+
+const earlyEndOf = ({ id, name }: LeverAuthor): string => `or when ${nodeLabel(id, name)} closes or restarts`
+
+function IdleWarning({ lever }: { readonly lever: Lever }): VNode | undefined {
+  const warning = useIdleWarning(lever)
+  return warning === undefined ? undefined : <p class="banner warn">{warning}</p>
 }
 
 function LeverText({ lever }: { readonly lever: Lever }): VNode {
@@ -235,36 +263,9 @@ function LeverText({ lever }: { readonly lever: Lever }): VNode {
       </p>
       <p class="soft">
         Pulled by <bdi>{nodeLabel(by.id, by.name)}</bdi> at {timeOfDay(at)}, {whereOf(lever)}. Ends in{' '}
-        {duration(left)}.
+        {duration(left)}, <bdi>{earlyEndOf(by)}</bdi>.
       </p>
     </div>
-  )
-}
-
-/** Says which levers name a service, or act on its instances. */
-export function LeverNotes({
-  service,
-  rows,
-}: {
-  readonly service: string
-  readonly rows: readonly InstanceRow[]
-}): VNode {
-  const acting = useMemo(
-    () => new Set(rows.flatMap(({ instance }) => instance.levers?.map(({ id }) => id) ?? [])),
-    [rows],
-  )
-  const levers =
-    usePage().levers.value?.filter((lever) => acting.has(lever.id) || textOf(lever, 'service') === service) ??
-    []
-  return (
-    <>
-      {levers.map((lever) => (
-        <p key={lever.id} class="banner warn">
-          <a href={hrefOf('levers')}>A lever is in force</a>. <Description lever={lever} />. Reason:{' '}
-          <bdi>{lever.reason}</bdi>
-        </p>
-      ))}
-    </>
   )
 }
 

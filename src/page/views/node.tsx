@@ -50,7 +50,7 @@ function KnownNode({ node }: { readonly node: NodeInfo }): VNode {
           <NodeHealth of={node} />
         </p>
         <a class="button" href={hrefOf('levers', '', { kind: 'out-of-service', node: id })}>
-          Take out of service…
+          Take the node out of service…
         </a>
       </ViewTitle>
       <DoctorNote />

@@ -8,7 +8,7 @@ import { healthOfNode, type Belief } from '../data/node-health.ts'
 import { FilterBar } from '../ui/filter-bar.tsx'
 import { usePage } from '../ui/page-context.ts'
 import { Copyable, NodeLink, Tag, ViewTitle } from '../ui/parts.tsx'
-import { Table, type Column } from '../ui/table.tsx'
+import { sorted, Table, useSort, type Column } from '../ui/table.tsx'
 import { useRead } from '../ui/use-read.ts'
 
 /** Time between two reads of the data about nodes that changes without an event. */
@@ -83,24 +83,24 @@ export function NodesView(): VNode {
   const { nodes, route } = usePage()
   useFreshNodes()
   const q = route.params['q']
+  const sort = useSort('Status')
+  const ordered = useMemo(() => sorted(nodes.toSorted(byName), COLUMNS, sort), [nodes, sort])
   const shown = useMemo(() => {
     const hasWords = wordMatcher(q)
-    return nodes
-      .filter((node) =>
-        hasWords(
-          [
-            node.name,
-            node.id,
-            node.status,
-            healthOfNode(node).text,
-            node.zone,
-            node.library,
-            ...node.addresses,
-          ].join(' '),
-        ),
-      )
-      .sort(byName)
-  }, [nodes, q])
+    return ordered.filter((node) =>
+      hasWords(
+        [
+          node.name,
+          node.id,
+          node.status,
+          healthOfNode(node).text,
+          node.zone,
+          node.library,
+          ...node.addresses,
+        ].join(' '),
+      ),
+    )
+  }, [ordered, q])
   return (
     <>
       <ViewTitle title="Nodes" />
@@ -114,7 +114,7 @@ export function NodesView(): VNode {
           columns={COLUMNS}
           rows={shown}
           keyOf={({ id }) => id}
-          sortedBy="Status"
+          sort={sort}
           empty="No node matches the filter. Change it, or clear it."
         />
       </div>

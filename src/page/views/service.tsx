@@ -9,7 +9,7 @@ import { Copy, Panel, Tag, ViewTitle } from '../ui/parts.tsx'
 import type { Column } from '../ui/table.tsx'
 import { useRead, type Reading } from '../ui/use-read.ts'
 import { BY_NODE, Instances } from './instances.tsx'
-import { LeverNotes } from './levers.tsx'
+import { LeverNotes } from './lever-notes.tsx'
 import { Health, StatesBar, VersionsBar } from './services.tsx'
 import { Timeline } from './timeline.tsx'
 

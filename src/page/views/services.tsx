@@ -18,7 +18,7 @@ import { hrefOf } from '../data/route.ts'
 import { FilterBar } from '../ui/filter-bar.tsx'
 import { usePage } from '../ui/page-context.ts'
 import { Link, ShareBar, Tag, ViewTitle } from '../ui/parts.tsx'
-import { Table, type Column } from '../ui/table.tsx'
+import { sorted, Table, useSort, type Column } from '../ui/table.tsx'
 
 /** The name of the only zone, or the number of zones. */
 function Zones({ rows }: { readonly rows: readonly InstanceRow[] }): VNode {
@@ -70,7 +70,10 @@ export function ServicesView(): VNode {
   } = usePage()
   const rows = useMemo(() => services.flatMap((service) => service.rows), [services])
   const ready = useMemo(() => usableCount(rows), [rows])
-  const shown = useMemo(() => filterServices(services, params), [services, params])
+  const found = useMemo(() => filterServices(services, params), [services, params])
+  // A filter changes the number of ready instances, by which a column sorts. So sorting comes second.
+  const sort = useSort('Health')
+  const shown = useMemo(() => sorted(found, COLUMNS, sort), [found, sort])
   const withTone = (tone: Tone): number => services.filter(({ health }) => health.tone === tone).length
   const up = nodes.filter((node) => healthOfNode(node).tone === 'good').length
   return (
@@ -93,7 +96,7 @@ export function ServicesView(): VNode {
           columns={COLUMNS}
           rows={shown}
           keyOf={({ name }) => name}
-          sortedBy="Health"
+          sort={sort}
           empty={
             services.length > 0
               ? 'No service matches the filter. Change it, or clear it.'
@@ -126,10 +129,10 @@ const Count = ({
   </div>
 )
 
-/** The view of the service keeps the chosen state, version, zone and node. */
+/** The view of the service keeps the filter, so it shows the instances that this row counts. */
 function FilteredLink({ name }: { readonly name: string }): VNode {
   const { params } = usePage().route
-  const kept = FILTER_FIELDS.filter((field) => field !== 'q').map((field) => [field, params[field]] as const)
+  const kept = FILTER_FIELDS.map((field) => [field, params[field]] as const)
   return <Link href={hrefOf('services', name, Object.fromEntries(kept))}>{name}</Link>
 }
 

@@ -1,45 +1,8 @@
-import { setTimeout as pause } from 'node:timers/promises'
-import { expect, onTestFinished, test } from 'vitest'
-import { serveHttp } from '../../../src/http/index.ts'
-import { cluster, SimulatedNetwork, type SimNode } from '../../../src/testing/index.ts'
+import { expect, test } from 'vitest'
 import { waitFor } from '../../support/wait-for.ts'
 import type { PageDriver } from './page-driver.ts'
 import { describePage } from './page-fixture.ts'
-
-const PHONE = { width: 360, height: 740 }
-const HOUR_MS = 3_600_000
-
-type Nodes = readonly [SimNode, SimNode, SimNode, SimNode]
-
-/**
- * The simulated nodes a to d. `a` serves the page, and is the administrator. After `prepare`, their time passes by itself.
- */
-async function startCluster(prepare?: (nodes: Nodes) => Promise<void>): Promise<{
-  readonly nodes: Nodes
-  readonly url: string
-}> {
-  const net = new SimulatedNetwork({ seed: 1 })
-  // A node that hangs stays suspected, however slow the test is.
-  const nodes = await cluster(4, { net, downPeriodMs: HOUR_MS, permdownPeriodMs: 2 * HOUR_MS })
-  const [a, b, c, d] = nodes as [SimNode, SimNode, SimNode, SimNode]
-  for (const { registry } of nodes) registry.reload({ administrators: [a.id] })
-  await prepare?.([a, b, c, d])
-  const server = await serveHttp(a.registry, { port: 0, clock: a.clock, adminToken: 'right' })
-  const end = new AbortController()
-  const time = (async () => {
-    while (!end.signal.aborted) await Promise.all([net.run(100), pause(25)])
-  })()
-  onTestFinished(async () => {
-    await server.close()
-    end.abort()
-    await time
-    net.end()
-  })
-  return { nodes: [a, b, c, d], url: server.url }
-}
-
-const offerMail = ({ registry, name }: SimNode): string =>
-  registry.register({ name: 'Mail', version: '1.2.0', address: `${name}.test:25` }).instance.id
+import { HOUR_MS, offerMail, PHONE, startCluster } from './simulated-cluster.ts'
 
 /** The texts of the first tags in cells that are too narrow for them. */
 const cutTags = (driver: PageDriver): Promise<string[]> =>
@@ -162,6 +125,25 @@ describePage('the page tells the truth about faults', (fixture) => {
     expect(await driver.text('.banner.warn')).toBe('')
   })
 
+  test('nothing is healthy or green while the page is offline', async () => {
+    const { url, stopServer, serve } = await startCluster()
+    const driver = await fixture().open({ url, hash: '#/cluster' })
+    const colour = (): Promise<string> =>
+      driver.page.evaluate(`getComputedStyle(document.querySelector('.graph circle')).fill`)
+    await waitFor(async () => expect(await driver.panel('Findings')).toContain('healthy'))
+    const green = await colour()
+    await stopServer()
+    await waitFor(async () => expect(await driver.status()).toMatch(/^Offline/))
+    expect(await driver.panel('Findings')).toContain('out of date')
+    expect(await driver.text('main')).not.toContain('healthy')
+    expect(await driver.text('.banner.warn')).toContain('While the page is offline')
+    expect(await colour()).not.toBe(green)
+    await serve()
+    await waitFor(async () => expect(await driver.status()).toBe('Live'))
+    expect(await colour()).toBe(green)
+    expect(await driver.text('main')).not.toContain('offline')
+  })
+
   test('a result of the doctor is old after a minute', async () => {
     const { nodes, url } = await startCluster()
     const driver = await fixture().open({ url, hash: '#/cluster' })
@@ -215,6 +197,17 @@ describePage('the page tells the truth about faults', (fixture) => {
     levers.release(levers.list()[0]!.id)
     await waitFor(async () => expect(await driver.panel('In force')).toContain('No lever is in force'))
     expect(await driver.text('.view-title')).not.toContain('pulled')
+  })
+
+  test('a late answer does not empty a form in which the user has typed since', async () => {
+    const driver = await review((await startCluster()).url, 'service=Mail')
+    const proceed = await holdPulls(driver, 'continue')
+    await driver.click('button', 'Pull the lever')
+    await driver.click('button', 'Close')
+    await driver.page.getByLabel('Service (optional)').fill('Search')
+    proceed()
+    await waitFor(async () => expect(await driver.text('.view-title')).toContain('The lever is pulled.'))
+    expect(await driver.page.getByLabel('Service (optional)').inputValue()).toBe('Search')
   })
 
   test('a request that fails after its question was closed is reported', async () => {

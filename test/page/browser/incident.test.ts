@@ -133,11 +133,12 @@ describePage('the page helps in an incident', (fixture) => {
   test('the server accepts the form of every kind of lever, and the question shows why it refuses one', async () => {
     const { hub } = fixture()
     await fixture().restart({ adminToken: 'right' })
-    const driver = await fixture().open({
-      hash: '#/levers?reason=so&service=Mail&version=1.0.0&address=a:1&percent=10&maxShare=30&windowMs=60',
-    })
+    const driver = await fixture().open({ hash: '#/levers' })
     await driver.enter('Admin token', 'right')
-    const pull = async (kind: string): Promise<void> => {
+    const pull = async (kind: string, percent = 10): Promise<void> => {
+      const values = `service=Mail&version=1.0.0&address=a:1&percent=${percent}&maxShare=30&windowMs=60`
+      await driver.go(`#/levers?reason=${kind}&${values}`, 'Levers')
+      await waitFor(async () => expect(await driver.page.getByLabel('Reason').inputValue()).toBe(kind))
       await driver.page.getByLabel('Lever', { exact: true }).selectOption(kind)
       await driver.click('button', 'Review…')
       await driver.click('button', 'Pull the lever')
@@ -148,16 +149,14 @@ describePage('the page helps in an incident', (fixture) => {
       { kind: 'ignore-probe', service: 'Mail' },
       { kind: 'limit-removal', maxShare: 0.3, windowMs: 60_000 },
       { kind: 'add-instance', address: 'a:1' },
-      { kind: 'freeze', reason: 'so' },
+      { kind: 'freeze', reason: 'freeze' },
     ]
     for (const { kind } of expected) {
       await pull(kind)
       await waitFor(async () => expect(await driver.text('dialog')).toBe(''))
     }
     expect(hub.levers.list()).toMatchObject(expected)
-    await driver.page.getByLabel('Lever', { exact: true }).selectOption('shift')
-    await driver.page.getByLabel('Percent').fill('200')
-    await pull('shift')
+    await pull('shift', 200)
     await waitFor(async () => expect(await driver.text('dialog [role=alert]')).toContain('200'))
     // The token is right, so the page keeps it.
     await driver.page.keyboard.press('Escape')
