@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { compareVersions, servicesOf, statesOf, usableCount } from '../../src/page/data/catalog.ts'
 import { filterServices } from '../../src/page/data/filter.ts'
 import { dayAndTime, duration } from '../../src/page/data/format.ts'
-import { describeLever, impactOf, specOf } from '../../src/page/data/lever-kinds.ts'
+import { describeLever, idleWarningOf, impactOf, specOf } from '../../src/page/data/lever-kinds.ts'
 import { hrefOf, parseRoute } from '../../src/page/data/route.ts'
 import { instance, node } from './sample-data.ts'
 
@@ -57,12 +57,15 @@ test.each([
 })
 
 test.each([
-  [{ service: 'Mail', version: '2.0.0' }, 'No ready instance matches now.'],
+  [{ service: 'Mail', version: '2.0.0' }, 'It takes out 1 suspected instance.'],
   [
     { instance: '1' },
     'It takes out 1 ready instance. Mail will have no ready instance. Calls will go to suspected instances, which may hang.',
   ],
-  [{ service: 'Mail' }, 'It takes out 1 ready instance. Mail will have no ready instance.'],
+  [
+    { service: 'Mail' },
+    'It takes out 1 ready instance and 1 suspected instance. Mail will have no ready instance.',
+  ],
   [
     { node: 'post-1' },
     'It takes out 2 ready instances. Mail, web-9 will have no ready instance. Calls will go to suspected instances, which may hang.',
@@ -113,9 +116,34 @@ test.each([
   [{ instance: '2', service: 'Old' }, 'service Old, instance 2 (not found)'],
   [{ node: node().id }, 'node post-1'],
   [{ node: 'n9' }, 'node n9'],
+  [{ instance: 'n1/7/2' }, 'instance n1/7/2 (not found) of node post-1'],
 ])('out-of-service for %j is described as: %s', (values, text) => {
   const description = describeLever(specOf('out-of-service', values), { services, nodes: [node()] })
   expect(description).toBe(`Take out of service: ${text}`)
+})
+
+test.each([
+  [{ kind: 'shift', service: 'Mail', version: '2.0.0' }, undefined],
+  [{ kind: 'shift', service: 'Mail', version: '2.0.0+build.5' }, undefined],
+  [{ kind: 'shift', service: 'Mail', version: '2.0.0-rc.1' }, 'spelling'],
+  [{ kind: 'shift', zone: 'eu' }, undefined],
+  [{ kind: 'shift', service: 'web-9', zone: 'eu' }, 'spelling'],
+  [{ kind: 'limit-removal', service: 'Mail' }, undefined],
+  [{ kind: 'limit-removal', service: 'mail' }, 'spelling'],
+  [{ kind: 'ignore-probe', service: 'web-9' }, undefined],
+  [{ kind: 'ignore-probe', service: 'Mail', scope: 'node' }, undefined],
+  [{ kind: 'ignore-probe', service: 'web-9', scope: 'node' }, 'this node has registered'],
+  [{ kind: 'out-of-service', service: 'web-9', scope: 'node' }, undefined],
+  [{ kind: 'out-of-service', node: 'post-3' }, 'spelling'],
+  [{ kind: 'out-of-service', instance: '9' }, 'restarted'],
+  [{ kind: 'add-instance', service: 'New', version: '1.0.0' }, undefined],
+])('the warning for the lever %j has: %s', (lever, words) => {
+  const warning = idleWarningOf(lever, { services, nodes: [node(), node({ id: 'n2', self: true })] })
+  expect(warning).toEqual(words && expect.stringContaining(words))
+})
+
+test('a freeze needs no instance', () => {
+  expect(idleWarningOf({ kind: 'freeze' }, { services: [], nodes: [] })).toBeUndefined()
 })
 
 test('versions are ordered by their numbers, and a pre-release comes before its release', () => {

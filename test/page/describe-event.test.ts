@@ -3,6 +3,8 @@ import { describeEvent, describeRecord } from '../../src/page/data/describe-even
 import { instance, node } from './sample-data.ts'
 
 const before = instance({ weight: 1, metadata: { a: 1 } })
+const lever = { id: '5d41402a', kind: 'freeze', scope: 'node', reason: 'so', by: { id: 'n1', name: 'hub' } }
+const PULLED = 'lever 5d41402a, pulled by hub on this node only'
 const after = instance({ state: 'draining', zone: 'eu', weight: 2, metadata: { a: 2 } })
 
 test.each([
@@ -32,6 +34,15 @@ test.each([
   ['node_suspected', { node: node(), reason: 'unanswered' }, 'warn', 'post-1', 'unanswered'],
   ['node_up', { node: node({ id: 'a long id of 12345678', name: '' }) }, 'good', '…12345678', ''],
   ['isolated', { silent: 3, known: 4 }, 'warn', '', '3 of 4 nodes are silent'],
+  ['lever_pulled', { lever }, 'neutral', 'Freeze', `${PULLED}: so`],
+  ['lever_ended', { lever, reason: 'expired', by: lever.by }, 'neutral', 'Freeze', `${PULLED}, expired`],
+  [
+    'lever_ended',
+    { lever, reason: 'abandoned', by: lever.by },
+    'neutral',
+    'Freeze',
+    `${PULLED}, ended because that node closed or restarted`,
+  ],
   ['reset', {}, 'neutral', '', 'earlier events may be missing'],
   ['of_a_later_version', { more: true }, 'neutral', '', ''],
 ])('describes %s', (name, payload, tone, subject, detail) => {

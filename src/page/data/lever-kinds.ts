@@ -169,7 +169,9 @@ export function describeLever(lever: LeverData, { services, nodes }: Known): str
     const value = values.get(name)
     if (typeof value === 'string') {
       if (name === 'node') return [`node ${nodes.find(({ id }) => id === value)?.name || value}`]
-      return [name === 'instance' ? `instance ${value} (not found)` : `${name} ${value}`]
+      if (name !== 'instance') return [`${name} ${value}`]
+      const owner = nodes.find(({ id }) => value.startsWith(`${id}/`))?.name
+      return [`instance ${value} (not found)${owner ? ` of node ${owner}` : ''}`]
     }
     if (typeof value !== 'number') return []
     return [
@@ -192,11 +194,13 @@ export function impactOf(
   if (spec.kind !== 'out-of-service') return undefined
   const matches = matcherOf(spec)
   let taken = 0
+  let takenSuspected = 0
   let hasSuspected = false
   const emptied: string[] = []
   for (const { name, rows } of services) {
     const matching = rows.filter(matches)
     taken += usableCount(matching)
+    takenSuspected += matching.filter((row) => stateOf(row) === 'suspected').length
     // Lookups return a suspected instance if there is no other one. So to take it out can empty a service too.
     if (!matching.some(({ instance }) => instance.state === 'ready')) continue
     const left = rows.filter((row) => !matches(row))
@@ -205,8 +209,12 @@ export function impactOf(
     hasSuspected ||= left.some((row) => stateOf(row) === 'suspected')
   }
   const names = emptied.length > 3 ? counted(emptied.length, 'service') : emptied.join(', ')
+  const counts = [
+    taken > 0 && counted(taken, 'ready instance'),
+    takenSuspected > 0 && counted(takenSuspected, 'suspected instance'),
+  ].filter(Boolean)
   const sentences = [
-    taken === 0 ? 'No ready instance matches now.' : `It takes out ${counted(taken, 'ready instance')}.`,
+    counts.length === 0 ? 'No ready instance matches now.' : `It takes out ${counts.join(' and ')}.`,
     names !== '' && `${names} will have no ready instance.`,
     hasSuspected && 'Calls will go to suspected instances, which may hang.',
   ]

@@ -233,10 +233,7 @@ function Review({ draft, survey }: { readonly draft: Draft; readonly survey: Rea
         <p class="banner warn">{warning}</p>
       )}
       {warning === undefined && textOf(draft, 'instance') !== undefined && (
-        <p class="soft">
-          If the process of this instance restarts, it gets calls again. To keep it out, name its service and
-          its node instead.
-        </p>
+        <p class="soft">If the process of this instance restarts, it gets calls again.</p>
       )}
       {isForCluster(draft) && <Obeying author={status.node.id} survey={survey} />}
     </>
