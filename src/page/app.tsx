@@ -40,7 +40,7 @@ export function App({
     [instances, stale, nodes, unavailable.join('\n'), status?.frozen],
   )
   const alerts = {
-    Services: services?.filter(({ health }) => health.tone === 'bad').length,
+    Services: useMemo(() => services?.filter(({ health }) => health.tone === 'bad').length, [services]),
     Nodes: nodes?.filter(isDoubt).length,
     Levers: status?.levers.length,
   }

@@ -10,6 +10,8 @@ export interface InstanceRow {
   readonly doubt: string | undefined
   /** Lookups with `keep-last` still return it, although it no longer matches. */
   readonly isStale: boolean
+  /** What the filter searches. It makes this text when it first needs it. */
+  searchText: string | undefined
 }
 
 /** How many instances have one state or one version. */
@@ -42,7 +44,13 @@ export function servicesOf(
     const hasLeft = isFrozen && node === undefined && !isAddedByLever(instance)
     const isDown = isHidden || hasLeft || node?.status === 'down'
     const nodeName = nodeLabel(instance.node, node?.name || instance.nodeName)
-    const row = { instance, nodeName, doubt: isDown ? 'down' : node?.suspicion, isStale }
+    const row = {
+      instance,
+      nodeName,
+      doubt: isDown ? 'down' : node?.suspicion,
+      isStale,
+      searchText: undefined,
+    }
     const rows = byName.get(instance.name)
     if (rows === undefined) byName.set(instance.name, [row])
     else rows.push(row)

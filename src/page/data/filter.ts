@@ -9,63 +9,120 @@ export type Filter = Readonly<Partial<Record<(typeof FILTER_FIELDS)[number], str
 /** Whether the filter can remove anything. */
 export const isFiltering = (filter: Filter): boolean => FILTER_FIELDS.some((field) => filter[field]?.trim())
 
-/** A test whether a text in lower case has all words of `q`. */
-function lowerCaseMatcher(q = ''): (text: string) => boolean {
-  const words = q.toLowerCase().split(/\s+/)
-  return (text) => words.every((word) => text.includes(word))
-}
+const wordsOf = (q = ''): readonly string[] => q.toLowerCase().split(/\s+/)
 
 /** A test whether a text has all words of `q`. Upper and lower case are equal. */
 export function wordMatcher(q: string | undefined): (text: string) => boolean {
-  const hasWords = lowerCaseMatcher(q)
-  return (text) => hasWords(text.toLowerCase())
+  const words = wordsOf(q)
+  return (text) => hasWords(text.toLowerCase(), words)
 }
 
-/** Making these texts is most of the work of a filter, so they are kept. */
-const searchTexts = new WeakMap<InstanceRow, string>()
+function hasWords(text: string, words: readonly string[]): boolean {
+  for (const word of words) if (!text.includes(word)) return false
+  return true
+}
 
 function searchTextOf(row: InstanceRow): string {
-  let text = searchTexts.get(row)
-  if (text === undefined) {
-    const { name, version, address, zone } = row.instance
-    text = [name, version, stateOf(row), row.nodeName, address, zone, row.doubt, row.isStale ? 'stale' : '']
-      .join(' ')
-      .toLowerCase()
-    searchTexts.set(row, text)
-  }
-  return text
+  const { name, version, address, zone } = row.instance
+  return (row.searchText ??= [
+    name,
+    version,
+    stateOf(row),
+    row.nodeName,
+    address,
+    zone,
+    row.doubt,
+    row.isStale ? 'stale' : '',
+  ]
+    .join(' ')
+    .toLowerCase())
 }
 
-/** Does the work of the first key in advance. */
+/** Making the texts is most of the work of a filter. This does it before the first key. */
 export function prepareSearch(rows: readonly InstanceRow[]): void {
   for (const row of rows) searchTextOf(row)
 }
 
-/** A test whether a row passes the filter. Words are searched in the name, version, state, node, address and zone. */
-export function rowMatcher({ q, state, version, zone, node }: Filter): (row: InstanceRow) => boolean {
-  const hasWords = lowerCaseMatcher(q)
-  return (row) => {
-    const { instance, nodeName } = row
-    if (state && stateOf(row) !== state) return false
-    if ((version && instance.version !== version) || (zone && instance.zone !== zone)) return false
-    if (node && instance.node !== node && nodeName !== node) return false
-    return !q || hasWords(searchTextOf(row))
-  }
+/** A filter, read once for all rows. '' matches everything. */
+type Criteria = Readonly<Record<Exclude<keyof Filter, 'q'>, string>> & { readonly words: readonly string[] }
+
+const criteriaOf = ({ q, state = '', version = '', zone = '', node = '' }: Filter): Criteria => ({
+  words: wordsOf(q),
+  state,
+  version,
+  zone,
+  node,
+})
+
+function passes(row: InstanceRow, { words, state, version, zone, node }: Criteria): boolean {
+  const { instance, nodeName } = row
+  if (state && stateOf(row) !== state) return false
+  if ((version && instance.version !== version) || (zone && instance.zone !== zone)) return false
+  if (node && instance.node !== node && nodeName !== node) return false
+  return hasWords(searchTextOf(row), words)
 }
 
-/** The services that have matching instances, each with only those. A service without instances matches by its name. */
+/** It runs 10,000 times for one key if each instance is a service of its own. So it allocates nothing until a row fails. */
+function keep(rows: readonly InstanceRow[], criteria: Criteria): readonly InstanceRow[] {
+  let kept: InstanceRow[] | undefined
+  for (let at = 0; at < rows.length; at++) {
+    const row = rows[at] as InstanceRow
+    if (passes(row, criteria)) kept?.push(row)
+    else kept ??= rows.slice(0, at)
+  }
+  return kept ?? rows
+}
+
+/**
+ * The rows that pass the filter. Words are searched in the name, version, state, node, address and zone. If all rows pass, it
+ * returns the same array, so that nothing is computed or drawn again for it.
+ */
+export const filterRows = (rows: readonly InstanceRow[], filter: Filter): readonly InstanceRow[] =>
+  isFiltering(filter) ? keep(rows, criteriaOf(filter)) : rows
+
+/**
+ * The services that have matching instances, each with only those. A service without instances matches by its name. A service
+ * that loses no row stays the same object, and so does the array if nothing is lost.
+ */
 export function filterServices(services: readonly Service[], filter: Filter): readonly Service[] {
   if (!isFiltering(filter)) return services
-  const [matches, hasWords] = [rowMatcher(filter), wordMatcher(filter.q)]
+  const criteria = criteriaOf(filter)
   const isWordsOnly = !isFiltering({ ...filter, q: '' })
   const found: Service[] = []
+  let isWhole = true
   for (const service of services) {
-    if (isWordsOnly && hasWords(service.name)) {
-      found.push(service)
-      continue
-    }
-    const rows = service.rows.filter(matches)
-    if (rows.length > 0) found.push({ ...service, rows })
+    const rows = keep(service.rows, criteria)
+    const isKept =
+      rows === service.rows &&
+      (rows.length > 0 || (isWordsOnly && hasWords(service.name.toLowerCase(), criteria.words)))
+    if (isKept) found.push(service)
+    else if (rows.length > 0) found.push({ ...service, rows })
+    isWhole &&= isKept
   }
-  return found
+  return isWhole ? services : found
+}
+
+/** Results that `searchIn` keeps. Each may have all rows. */
+const MAX_RESULTS = 32
+
+/**
+ * Filters one list again and again while the user types. A further letter can only remove items, so it searches only the result
+ * before it. Deleting a letter returns to a result that is known.
+ */
+export function searchIn<Item>(
+  all: readonly Item[],
+  apply: (items: readonly Item[], filter: Filter) => readonly Item[],
+): (filter: Filter) => readonly Item[] {
+  /** The words of each begin with those of the one before. */
+  let results: { readonly choices: string; readonly q: string; readonly items: readonly Item[] }[] = []
+  return (filter) => {
+    const q = filter.q?.toLowerCase() ?? ''
+    const choices = JSON.stringify(FILTER_FIELDS.map((field) => field !== 'q' && filter[field]))
+    results = results.filter((result) => result.choices === choices && q.startsWith(result.q))
+    const last = results.at(-1)
+    if (last?.q === q) return last.items
+    const items = apply(last?.items ?? all, filter)
+    results = [...results, { choices, q, items }].slice(-MAX_RESULTS)
+    return items
+  }
 }

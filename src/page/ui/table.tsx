@@ -60,8 +60,9 @@ export function Table<Row>({
   }, [])
   const maxHeight = Math.max(MIN_HEIGHT_PX, innerHeight - SURROUNDING_PX)
   const seenRows = Math.ceil(maxHeight / ROW_PX)
-  const from = Math.max(0, Math.min(firstSeen, rows.length - seenRows) - SPARE_ROWS)
-  const to = Math.min(rows.length, from + seenRows + 2 * SPARE_ROWS)
+  const top = Math.max(0, Math.min(firstSeen, rows.length - seenRows))
+  const from = Math.max(0, top - SPARE_ROWS)
+  const to = Math.min(rows.length, top + seenRows + SPARE_ROWS)
   const positions = Array.from({ length: to - from }, (_, offset) => from + offset)
   if (current < from) positions.unshift(current)
   else if (current >= to && current < rows.length) positions.push(current)
@@ -80,13 +81,7 @@ export function Table<Row>({
         aria-current={key === selected || undefined}
         style={{ top: `${at * ROW_PX}px` }}
       >
-        <TabIndex.Provider value={at === current ? 0 : -1}>
-          {columns.map((column) => (
-            <div role="cell" class={classOf(column)}>
-              {column.cell(row)}
-            </div>
-          ))}
-        </TabIndex.Provider>
+        <Cells row={row} columns={columns} isCurrent={at === current} />
       </div>
     )
   })
@@ -116,6 +111,26 @@ export function Table<Row>({
         {drawn}
       </div>
     </div>
+  )
+}
+
+/** The cells of a row are made again only when the row changes. A cell that uses the `Page` follows that by itself. */
+function Cells<Row>({
+  row,
+  columns,
+  isCurrent,
+}: Pick<TableProps<Row>, 'columns'> & { readonly row: Row; readonly isCurrent: boolean }): VNode {
+  return useMemo(
+    () => (
+      <TabIndex.Provider value={isCurrent ? 0 : -1}>
+        {columns.map((column) => (
+          <div role="cell" class={classOf(column)}>
+            {column.cell(row)}
+          </div>
+        ))}
+      </TabIndex.Provider>
+    ),
+    [row, columns, isCurrent],
   )
 }
 

@@ -9,7 +9,7 @@ import {
   toneOfState,
   type InstanceRow,
 } from '../data/catalog.ts'
-import { isFiltering, rowMatcher, type Filter } from '../data/filter.ts'
+import { filterRows, isFiltering, searchIn, type Filter } from '../data/filter.ts'
 import { compareText, counted, dayAndTime, number } from '../data/format.ts'
 import { hrefOf } from '../data/route.ts'
 import { FilterBar } from '../ui/filter-bar.tsx'
@@ -88,14 +88,20 @@ export function Instances({
   const columns = useMemo(() => [first, ...COLUMNS, ...(last ? [last] : [])], [first, last])
   const sort = useSort('State')
   const ordered = useMemo(() => sorted(rows.toSorted(first.compare), columns, sort), [rows, columns, sort])
-  const shown = useMemo(() => ordered.filter(rowMatcher(params)), [ordered, params])
+  const shown = useMemo(() => searchIn(ordered, filterRows), [ordered])(params)
   const chosen = params['instance']
   const chosenRow = useMemo(() => rows.find(({ instance }) => instance.id === chosen), [rows, chosen])
-  const isChoiceShown = (filter: Filter): boolean => chosenRow !== undefined && rowMatcher(filter)(chosenRow)
+  const isChoiceShown = (filter: Filter): boolean =>
+    chosenRow !== undefined && filterRows([chosenRow], filter).length > 0
   // If the chosen instance leaves the table by itself, no other one takes its place under the button that takes it out.
   const detailed = chosen === undefined ? shown[0] : isChoiceShown(params) ? chosenRow : undefined
   const changeFilter = (changes: Filter): void =>
     setParams(isChoiceShown({ ...params, ...changes }) ? changes : { ...changes, instance: '' })
+  const isGone = chosenRow === undefined
+  const details = useMemo(
+    () => <Details row={detailed} chosen={chosen} isGone={isGone} />,
+    [detailed, chosen, isGone],
+  )
   return (
     <>
       <Panel title="Instances">
@@ -117,9 +123,7 @@ export function Instances({
           empty={rows.length > 0 ? 'No instance matches the filter. Change it, or clear it.' : empty}
         />
       </Panel>
-      {(detailed ?? chosen) !== undefined && (
-        <Details row={detailed} chosen={chosen} isGone={chosenRow === undefined} />
-      )}
+      {(detailed ?? chosen) !== undefined && details}
     </>
   )
 }

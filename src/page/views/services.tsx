@@ -11,12 +11,12 @@ import {
   type InstanceRow,
   type Service,
 } from '../data/catalog.ts'
-import { FILTER_FIELDS, filterServices, isFiltering } from '../data/filter.ts'
+import { FILTER_FIELDS, filterServices, isFiltering, searchIn } from '../data/filter.ts'
 import { compareText, counted, duration, number, type Tone } from '../data/format.ts'
 import { healthOfNode } from '../data/node-health.ts'
 import { hrefOf } from '../data/route.ts'
 import { FilterBar } from '../ui/filter-bar.tsx'
-import { usePage } from '../ui/page-context.ts'
+import { usePage, type Page } from '../ui/page-context.ts'
 import { Link, ShareBar, Tag, ViewTitle } from '../ui/parts.tsx'
 import { sorted, Table, useSort, type Column } from '../ui/table.tsx'
 
@@ -69,27 +69,22 @@ export function ServicesView(): VNode {
     route: { params },
   } = usePage()
   const rows = useMemo(() => services.flatMap((service) => service.rows), [services])
-  const ready = useMemo(() => usableCount(rows), [rows])
-  const found = useMemo(() => filterServices(services, params), [services, params])
+  const found = useMemo(() => searchIn(services, filterServices), [services])(params)
   // A filter changes the number of ready instances, by which a column sorts. So sorting comes second.
   const sort = useSort('Health')
   const shown = useMemo(() => sorted(found, COLUMNS, sort), [found, sort])
-  const withTone = (tone: Tone): number => services.filter(({ health }) => health.tone === tone).length
-  const up = nodes.filter((node) => healthOfNode(node).tone === 'good').length
+  const size = useMemo(() => describeSize(found), [found])
+  // Preact does not render an element again that is the same object.
+  const counts = useMemo(() => <Counts services={services} nodes={nodes} />, [services, nodes])
   return (
     <>
       <ViewTitle title="Services" />
-      <dl class="counts">
-        <Count label="Services with none ready" count={withTone('bad')} of={services.length} alarm="bad" />
-        <Count label="Services partly healthy" count={withTone('warn')} of={services.length} alarm="warn" />
-        <Count label="Instances ready" count={ready} of={instanceCount(services)} />
-        <Count label="Nodes up" count={up} of={nodes.length} />
-      </dl>
+      {counts}
       <div class="panel">
         <FilterBar
           rows={rows}
           hint="name, version, node, address"
-          result={`${describeSize(shown)}${isFiltering(params) ? ' found' : ''}`}
+          result={`${size}${isFiltering(params) ? ' found' : ''}`}
         />
         <Table
           label="Services"
@@ -107,6 +102,20 @@ export function ServicesView(): VNode {
         />
       </div>
     </>
+  )
+}
+
+function Counts({ services, nodes }: Pick<Page, 'services' | 'nodes'>): VNode {
+  const withTone = (tone: Tone): number => services.filter(({ health }) => health.tone === tone).length
+  const ready = services.reduce((count, { rows }) => count + usableCount(rows), 0)
+  const up = nodes.filter((node) => healthOfNode(node).tone === 'good').length
+  return (
+    <dl class="counts">
+      <Count label="Services with none ready" count={withTone('bad')} of={services.length} alarm="bad" />
+      <Count label="Services partly healthy" count={withTone('warn')} of={services.length} alarm="warn" />
+      <Count label="Instances ready" count={ready} of={instanceCount(services)} />
+      <Count label="Nodes up" count={up} of={nodes.length} />
+    </dl>
   )
 }
 

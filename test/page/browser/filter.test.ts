@@ -95,6 +95,22 @@ describePage('the page acts on what its filter shows', (fixture) => {
     expect(await driver.page.getByLabel('Filter').inputValue()).toBe('mail 10.0.0.2')
   })
 
+  test('deleting a letter also finds rows that came meanwhile, and the links follow each key', async () => {
+    const { hub } = fixture()
+    for (const name of ['Mail', 'Mailbox', 'Search']) hub.register({ ...MAIL, name })
+    const driver = await fixture().open()
+    const filter = driver.page.getByLabel('Filter')
+    await filter.pressSequentially('mailb')
+    await waitFor(async () => expect(await driver.names()).toEqual(['Mailbox']))
+    hub.register({ ...MAIL, name: 'Mailing' })
+    await waitFor(async () => expect(await driver.text('.counts dd')).toContain('4 of 4'))
+    await filter.press('Backspace')
+    await waitFor(async () => expect(await driver.names()).toEqual(['Mail', 'Mailbox', 'Mailing']))
+    await filter.press('Backspace')
+    await driver.click('link', 'Mail')
+    await waitFor(() => expect(driver.page.url()).toMatch(/#\/services\/Mail\?q=mai$/))
+  })
+
   test('on a phone, instances of one node differ by their address, or else by their id', async () => {
     const addresses = ['http://192.168.100.200:18080', 'http://192.168.100.200:18081', undefined, undefined]
     for (const address of addresses) fixture().hub.register({ ...MAIL, address })

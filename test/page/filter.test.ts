@@ -1,0 +1,45 @@
+import * as fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { servicesOf } from '../../src/page/data/catalog.ts'
+import { filterRows, filterServices, searchIn, type Filter } from '../../src/page/data/filter.ts'
+import { instance, node } from './sample-data.ts'
+
+const services = servicesOf(
+  ['ab', 'ba', 'aa', 'b.a', 'bb', 'ab'].map((address, at) =>
+    instance({ id: String(at), name: `s${at % 3}`, address, zone: at % 2 ? 'x' : 'y', nodeName: 'n' }),
+  ),
+  [],
+  [node()],
+  ['Abba'],
+)
+
+test('a search finds what a fresh filter finds, whatever was typed before', async () => {
+  const q = fc.string({ unit: fc.constantFrom('a', 'B', ' ', '.'), maxLength: 3 })
+  const filter = fc.record({ q, zone: fc.constantFrom('', 'x', 'y') }, { requiredKeys: [] })
+  await fc.assert(
+    fc.property(fc.array(filter, { maxLength: 30, size: 'max' }), (filters) => {
+      const search = searchIn(services, filterServices)
+      for (const each of filters) expect(search(each)).toEqual(filterServices(services, each))
+    }),
+  )
+})
+
+test('a further letter searches only the last result, and deleting one searches nothing', () => {
+  const searched: number[] = []
+  const search = searchIn(['ab', 'abc', 'abd', 'b', 'c'], (items, { q = '' }: Filter) => {
+    searched.push(items.length)
+    return items.filter((item) => item.includes(q))
+  })
+  for (const q of ['b', 'bc', 'bcd', 'bc', 'b', 'bd', 'c']) search({ q })
+  expect(searched).toEqual([5, 4, 1, 4, 5])
+})
+
+test('what a filter leaves whole stays the same object, so it is not drawn again', () => {
+  const [empty, first] = services
+  const { rows } = first!
+  expect(filterRows(rows, { q: 's0' })).toBe(rows)
+  expect(filterServices(services, { q: 'a' })).toBe(services)
+  expect(filterServices(services, { q: 's0' })[0]).toBe(first)
+  expect(filterServices(services, { q: 'abba' })).toEqual([empty])
+  expect(filterServices(services, { q: 'abba', zone: 'x' })).toEqual([])
+})
