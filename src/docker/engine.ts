@@ -226,16 +226,19 @@ const ROUTING_OPTIONS = Object.entries({
   'com.docker.network.bridge.gateway_mode_ipv4': /^(?:routed|nat-unprotected)$/,
   'com.docker.network.bridge.gateway_mode_ipv6': /^(?:routed|nat-unprotected)$/,
   'com.docker.network.bridge.trusted_host_interfaces': /./,
-  'com.docker.network.bridge.enable_ip_masquerade': /^false$/,
   'com.docker.network.bridge.inhibit_ipv4': /^true$/,
   mode: /^unmanaged$/,
 })
 
-function isUnroutedBridge({ Driver, Scope, Options }: Record<string, unknown>): boolean {
-  const isRouted =
-    isRecord(Options) &&
-    ROUTING_OPTIONS.some(([name, routes]) => name in Options && routes.test(String(Options[name])))
-  return Driver === 'bridge' && Scope === 'local' && !isRouted
+function isUnroutedBridge({ Driver, Scope, Options, IPAM }: Record<string, unknown>): boolean {
+  if (Driver !== 'bridge' || Scope !== 'local') return false
+  const options = isRecord(Options) ? Options : {}
+  if (ROUTING_OPTIONS.some(([name, routes]) => name in options && routes.test(String(options[name]))))
+    return false
+  // A routed bridge often has no masquerading, as with flannel. But `dockerd --iptables=false` turns that off too, and nobody
+  // routes the subnet that each host has.
+  const hasDefaultSubnet = JSON.stringify(IPAM ?? {}).includes('"172.17.0.0/16"')
+  return options['com.docker.network.bridge.enable_ip_masquerade'] !== 'false' || hasDefaultSubnet
 }
 
 const refusal = (status: number | undefined): Error =>

@@ -82,6 +82,7 @@ describe.runIf(process.platform === 'linux')('the metadata containerBridge', () 
     { address: 'fd00::2' },
     { labels: { 'rollcall.routed': 'false' } },
     { network: bridgeWith(GATEWAY_MODE, 'nat') },
+    { network: { ...bridgeWith(MASQUERADE, 'false'), IPAM: { Config: [{ Subnet: '172.17.0.0/16' }] } } },
     { info: { KernelVersion: undefined } },
     { remoteFrom: 'host' },
     { remoteFrom: '0123456789ab' },
