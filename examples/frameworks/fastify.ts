@@ -6,7 +6,7 @@ const app = Fastify().post('/pay', () => 'paid')
 const registry = await startRegistry({ after: () => app.close() })
 
 let registration: RegistrationHandle | undefined = undefined
-app.get('/healthz', (_request, reply) => reply.code(registry.closed ? 503 : 200).send())
+app.get('/healthz', (_request, reply) => reply.code(registration?.active === false ? 503 : 200).send())
 app.get('/readyz', (_request, reply) => reply.code(registration?.ready === true ? 200 : 503).send())
 
 // Without a host, Fastify accepts connections from its own machine only.

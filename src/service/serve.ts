@@ -25,8 +25,8 @@ import { reportLongWait } from './wait-report.ts'
  *
  * For a request listener, such as an Express app, it starts a server that ends with the registration. That server answers
  * `/healthz` with 200 while the registry is open. It answers `/readyz` with 200 once this function has resolved, for as long as
- * `registration.ready` is true. A server that listens already, such as Fastify's, gets no routes: use the same two values
- * for your own. A server of grpc-js needs an `address` in the definition.
+ * `registration.ready` is true. A server that listens already, such as Fastify's, gets no routes. Answer your own
+ * from `registration.active` and `registration.ready`. A server of grpc-js needs an `address` in the definition.
  *
  * In its own server, an error of the handler is logged, and costs one request: it gets 500, or is cut if its response has
  * begun. Idle connections stay open for 75 s. `registration.server` gives the server, to change that or to attach WebSockets.

@@ -1,6 +1,8 @@
 import { callAsOwner } from '../../base/owned-callbacks.ts'
+import { hasTag } from '../../base/realms.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
+import { hasMethods } from '../../base/validation.ts'
 import type { Check, ProbeRun } from './types.ts'
 
 /** Result of one run. */
@@ -76,6 +78,7 @@ export class CheckRunner {
   async #settle(signal: AbortSignal): Promise<CheckResult> {
     try {
       const value = await callAsOwner(this.#check, signal)
+      if (hasTag(value, 'Response')) checkResponse(value as Response)
       return { result: value === false ? 'probe-failed' : 'passed', error: undefined }
     } catch (error) {
       return { result: 'probe-failed', error }
@@ -93,4 +96,11 @@ export class CheckRunner {
     run.timer.cancel()
     run.onDone(result)
   }
+}
+
+/** Throws unless the response is `ok`. A body that nobody reads would hold its connection, so it is cancelled. */
+function checkResponse({ ok, status, body }: Response): void {
+  // It rejects if the check is still reading. The body of `node-fetch` has no such method.
+  if (hasMethods(body, ['cancel'])) body?.cancel().catch(() => undefined)
+  if (!ok) throw new Error(`the response has status ${status}`)
 }

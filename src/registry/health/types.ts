@@ -1,7 +1,8 @@
 /**
  * Checks once whether something is healthy.
  *
- * The check fails when it throws, rejects, or returns or resolves to `false`. Every other value passes.
+ * The check fails when it throws or rejects, or when its result is `false` or a `Response` that is not `ok`. Every other value
+ * passes. The body of a `Response` is cancelled, unless the check has begun to read it.
  *
  * `signal` aborts at the deadline and when the probe stops. A later result is ignored. Stop your work when it aborts: the
  * check is not called again before it has settled, and every run until then fails.

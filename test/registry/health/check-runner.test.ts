@@ -33,6 +33,8 @@ test.each<[string, Check]>([
   ['null', () => null],
   ['0', () => 0],
   ['a promise of nothing', () => Promise.resolve()],
+  ['a Response that is ok', () => new Response(null, { status: 204 })],
+  ['another object with ok: false', () => ({ ok: false })],
   ['a thenable', () => thenable((resolve) => resolve('well'))],
 ])('a check that returns %s passes', async (_, check) => {
   const { clock, results, start } = createRunner(check)
@@ -43,6 +45,7 @@ test.each<[string, Check]>([
 })
 
 const broken = new Error('broken')
+const statusError = (status: number): Error => new Error(`the response has status ${status}`)
 const raise = (): never => {
   throw broken
 }
@@ -51,6 +54,8 @@ test.each<[string, Check, unknown]>([
   ['returns false', () => false, undefined],
   ['resolves to false', () => Promise.resolve(false), undefined],
   ['returns a thenable of false', () => thenable((resolve) => resolve(false)), undefined],
+  ['resolves to a 503', () => Promise.resolve(new Response('', { status: 503 })), statusError(503)],
+  ['returns a redirect', () => Response.redirect('http://localhost/login'), statusError(302)],
   ['throws', raise, broken],
   ['rejects', () => Promise.reject(broken), broken],
   ['returns a thenable that throws', () => thenable(raise), broken],
@@ -60,6 +65,24 @@ test.each<[string, Check, unknown]>([
   await clock.advance(0)
   expect(results).toEqual([{ result: 'probe-failed', error, at: 0 }])
   expect(clock.pending).toBe(0)
+})
+
+test.each([200, 500])('the body of a Response with status %i is cancelled', async (status) => {
+  let isCancelled = false
+  const body = new ReadableStream({ cancel: () => void (isCancelled = true) })
+  const { clock, start } = createRunner(() => new Response(body, { status }))
+  start()
+  await clock.advance(0)
+  expect(isCancelled).toBe(true)
+})
+
+test('a check can go on reading the Response that it returns', async () => {
+  const response = new Response('well')
+  const reader = response.body!.getReader()
+  const { clock, results, start } = createRunner(() => response)
+  start()
+  await clock.advance(0)
+  expect([results[0].result, (await reader.read()).done]).toEqual(['passed', false])
 })
 
 test('a result 1 ms before the deadline counts, and the signal is not aborted', async () => {
