@@ -5,7 +5,9 @@ import { hasMethods, isRecord, printValue } from '../base/validation.ts'
 
 export type Handler = (request: IncomingMessage, response: ServerResponse) => unknown
 
-/** Returns a promise while the handler is still running. It never rejects. */
+export type ErrorListener = (error: unknown, request: IncomingMessage) => unknown
+
+/** Returns a promise while the handler, or the listener for its error, is still running. It never rejects. */
 export type GuardedHandler = (request: IncomingMessage, response: ServerResponse) => Promise<void> | undefined
 
 const ADAPT =
@@ -22,17 +24,25 @@ const MAX_LENGTH = 1_000
 export function guardedHandler(
   handler: Handler,
   service: string,
-  log: (line: string) => void,
+  log: (text: string, error?: unknown) => void,
+  listener: ErrorListener | undefined,
 ): GuardedHandler {
   const who = `the handler of ${JSON.stringify(service)}`
   let hasExplained = false
   return (request, response) => {
     // A router may change them.
     const { method = '', url = '' } = request
-    const onError = (error: unknown): void => {
-      fail(response)
+    const report = (culprit: string, error: unknown): void =>
       // The query may have secrets.
-      log(`${who} failed at ${method} ${JSON.stringify(url.split('?', 1)[0])}: ${describe(error)}`)
+      log(`${culprit} failed at ${method} ${JSON.stringify(url.split('?', 1)[0])}: ${describe(error)}`, error)
+    const onError = async (error: unknown): Promise<void> => {
+      fail(response)
+      report(who, error)
+      try {
+        await listener?.(error, request)
+      } catch (own) {
+        report(`onError of ${JSON.stringify(service)}`, own)
+      }
     }
     const onResult = (result: unknown): void => {
       if (response.headersSent || !isMeantAsAnswer(result, handler)) return
@@ -45,7 +55,7 @@ export function guardedHandler(
       if (hasMethods(result, ['then'])) return Promise.resolve(result).then(onResult, onError)
       onResult(result)
     } catch (error) {
-      onError(error)
+      return onError(error)
     }
     return undefined
   }

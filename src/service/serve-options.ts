@@ -1,3 +1,4 @@
+import type { IncomingMessage } from 'node:http'
 import { argumentError, checkOptions, MAX_TIMER_MS, printValue } from '../base/validation.ts'
 import type { HealthOptions } from '../registry/health/types.ts'
 import { checkGiven, flagFault } from '../base/checks.ts'
@@ -23,6 +24,13 @@ export interface ServeOptions extends WhenReadyOptions {
   readonly host?: string | undefined
   /** Whether the server answers `/healthz` and `/readyz` itself. Only with a request listener. Default: true. */
   readonly probeRoutes?: boolean | undefined
+  /**
+   * Is called with what the handler has thrown or rejected with, for example to report it to Sentry. Only with a request listener. Default: none.
+   *
+   * The request has then got its 500, and the error is logged. A stop waits for a promise that it returns, and its own error is
+   * only logged. Express and Hono catch the errors of their routes themselves, so use their error handlers for those.
+   */
+  readonly onError?: ((error: unknown, request: IncomingMessage) => unknown) | undefined
   /** Health probes, which control the state of the instance. Default: none. */
   readonly health?: HealthOptions | undefined
   /** How long the instance must serve real requests before it is ready, ms. Default: the variable `ROLLCALL_OBSERVE_MS`, or else 0. */
@@ -37,14 +45,14 @@ export interface ServeOptions extends WhenReadyOptions {
   readonly aloneMs?: number | undefined
 }
 
-export interface ResolvedServeOptions extends Pick<ServeOptions, 'host' | 'health' | 'aloneMs'> {
+export interface ResolvedServeOptions extends Pick<ServeOptions, 'host' | 'onError' | 'health' | 'aloneMs'> {
   readonly port: number
   readonly probeRoutes: boolean
   readonly notify: boolean
   readonly observation: WhenReadyOptions
 }
 
-const OWN_SERVER_FIELDS = ['port', 'host', 'probeRoutes'] as const
+const OWN_SERVER_FIELDS = ['port', 'host', 'probeRoutes', 'onError'] as const
 const MAX_PORT = 65_535
 
 /** Throws `ROLLCALL_INVALID_ARGUMENT`, or `ROLLCALL_INVALID_OPTION` for a variable. */
@@ -63,6 +71,7 @@ export function resolveServeOptions(options: ServeOptions, hasOwnServer: boolean
     probeRoutes = hasOwnServer,
     notify = true,
     host,
+    onError,
     health,
     aloneMs,
     maxErrorRate,
@@ -77,6 +86,7 @@ export function resolveServeOptions(options: ServeOptions, hasOwnServer: boolean
     typeof value === 'string' && value !== '' ? undefined : 'must be a name or an IP address',
   )
   checkGiven('probeRoutes', probeRoutes, flagFault)
+  checkGiven('onError', onError, (value) => (typeof value === 'function' ? undefined : 'must be a function'))
   checkGiven('notify', notify, flagFault)
   checkGiven('aloneMs', aloneMs, (ms) => (ms === Infinity ? undefined : numberFault(ms, 0, MAX_TIMER_MS)))
   readObservation({ observeMs, maxErrorRate, probePaths })
@@ -85,6 +95,7 @@ export function resolveServeOptions(options: ServeOptions, hasOwnServer: boolean
     port,
     host,
     probeRoutes,
+    onError,
     health,
     notify,
     aloneMs,

@@ -10,7 +10,7 @@ import { hostsIn } from '../registry/definition/local-addresses.ts'
 import { isGrpcServer, type GrpcServer } from '../registry/registration/grpc-server.ts'
 import type { RegistrationHandle } from '../registry/registration/handle.ts'
 import type { Registry } from '../registry/registry.ts'
-import { warn } from '../tracker/log/logger.ts'
+import { logError, warn } from '../tracker/log/logger.ts'
 import { isServer } from '../tracker/monitors/follow.ts'
 import { guardedHandler } from './guarded-handler.ts'
 import { noteService, startServer } from './own-server.ts'
@@ -28,7 +28,7 @@ import { reportLongWait } from './wait-report.ts'
  * `registration.ready` is true. A server that listens already, such as Fastify's, gets no routes. Answer your own
  * from `registration.active` and `registration.ready`. A server of grpc-js needs an `address` in the definition.
  *
- * In its own server, an error of the handler is logged, and costs one request: it gets 500, or is cut if its response has
+ * In its own server, an error of the handler is logged, goes to `onError`, and costs one request: it gets 500, or is cut if its response has
  * begun. Idle connections stay open for 75 s. `registration.server` gives the server, to change that or to attach WebSockets.
  *
  * A stop waits for the promise of the handler, also after the response. So a handler starts a stop without awaiting it.
@@ -56,7 +56,7 @@ export async function serve<Metadata extends object>(
       'must be a request listener, such as an Express app, a server of Node, such as app.server in Fastify, or a server of grpc-js'
     throw argumentError('The handler', handler, rule)
   }
-  const { port, host, probeRoutes, health, observation, aloneMs, notify } = resolveServeOptions(
+  const { port, host, probeRoutes, onError, health, observation, aloneMs, notify } = resolveServeOptions(
     options,
     isOwn,
   )
@@ -64,12 +64,12 @@ export async function serve<Metadata extends object>(
   let served: RegistrationHandle | undefined
   const probes = { '/healthz': () => !registry.closed, '/readyz': () => served?.ready === true }
   const place = { port, host: host ?? loopbackOf(registry) }
-  const logError = (line: string): void => warn(registry.tracker, line, 'error')
+  const log = (text: string, error?: unknown): void => logError(registry.tracker, text, error)
   const { server, close: closeServer } = isOwn
     ? await startServer(
         registry,
         service.name,
-        guardedHandler(handler, service.name, logError),
+        guardedHandler(handler, service.name, log, onError),
         probeRoutes ? probes : undefined,
         place,
       )

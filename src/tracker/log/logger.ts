@@ -3,12 +3,16 @@ import { isError } from '../../base/realms.ts'
 import { throwUncaught } from '../../base/uncaught.ts'
 import { checkOption } from '../../base/validation.ts'
 
-/** Receives log lines. `console` and pino loggers fit. */
+/** Receives log lines. `console` and the loggers of pino and winston fit. */
 export interface Logger {
   debug(message: string): void
   info(message: string): void
   warn(message: string): void
-  error(message: string): void
+  /**
+   * If a handler of `serve` has thrown an `Error`, that is the second argument. A logger of pino gets it as the first. Passwords
+   * are hidden only in the message, so redact those fields of your errors that hold secrets.
+   */
+  error(message: string, error?: Error): void
   /** @internal Receives the warnings about an event `problem` in place of `warn`. The agent logs the details as fields. */
   warnOfProblem?(message: string, details: ProblemDetails): void
 }
@@ -54,6 +58,44 @@ export function warn(tracker: object, line: string, level: 'warn' | 'error' = 'w
   const logger = LOGGERS.get(tracker)
   if (logger === undefined) process.emitWarning(hidePasswords(line), 'RollcallWarning')
   else writeLine(logger, level, line)
+}
+
+interface Pino {
+  error(error: Error, message: string): void
+}
+
+/** Every logger of pino has this documented property. */
+const PINO = Symbol.for('pino.serializers')
+/** `console` and winston would take the next argument as the value for it. A path such as `/caf%c3%a9` has one. */
+const PLACEHOLDER = /%[cdfijoOs%]/
+
+/**
+ * Logs an error of the program, and gives the logger the error itself, from which it can report the stack and the fields.
+ *
+ * @param text - describes the error in its first line. The stack follows, for loggers that take only one argument
+ */
+export function logError(tracker: object, text: string, error: unknown): void {
+  const logger = LOGGERS.get(tracker)
+  try {
+    // Any other value may be a request or a response, with secrets in its fields.
+    if (logger !== undefined && logger !== STDERR_LOGGER && isError(error)) {
+      writeError(logger, hidePasswords(text), error)
+      return
+    }
+  } catch {
+    // The error may be to blame: pino throws at one that is frozen, and every logger at a getter that throws.
+  }
+  warn(tracker, text, 'error')
+}
+
+function writeError(logger: Logger, text: string, error: Error): void {
+  // pino drops an error that comes after the message.
+  if (PINO in logger) (logger as unknown as Pino).error(error, text.replace(/\n.*/s, ''))
+  else if (!PLACEHOLDER.test(text)) logger.error(text, error)
+  else {
+    logger.error(text)
+    logger.error('the error of the last entry:', error)
+  }
 }
 
 /** Loggers whose last line could not be written. */

@@ -1,7 +1,9 @@
+import { Console } from 'node:console'
 import { once } from 'node:events'
 import { Agent, get } from 'node:http'
-import { Readable } from 'node:stream'
+import { Readable, Writable } from 'node:stream'
 import { json, text } from 'node:stream/consumers'
+import Fastify from 'fastify'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { createRegistry } from '../../../src/index.ts'
@@ -21,9 +23,9 @@ async function start(options = {}) {
   return { registry, warnings }
 }
 
-async function offer(handler) {
-  const { registry, warnings } = await start()
-  const registration = await serve(registry, BILLING, handler)
+async function offer(handler, options = {}, node = {}) {
+  const { registry, warnings } = await start(node)
+  const registration = await serve(registry, BILLING, handler, options)
   return { registry, warnings, registration, url: `http://${registration.instance.address}` }
 }
 
@@ -161,6 +163,98 @@ describe('an error of the handler', () => {
     const { instance } = await serve((await start({ logger: undefined })).registry, BILLING, throws)
     await fetch(`http://${instance.address}`)
     expect(stderr.mock.calls).toEqual([['rollcall: %s', expect.stringContaining('RangeError')]])
+  })
+})
+
+describe('the error itself', () => {
+  const error = Object.assign(new RangeError('no money'), { invoice: 7 })
+  const throws = () => {
+    throw error
+  }
+
+  function output() {
+    const lines: string[] = []
+    return { lines, stream: new Writable({ write: (line, _, done) => done(void lines.push(String(line))) }) }
+  }
+
+  test.each([
+    ['thrown', throws, error],
+    ['rejected', () => Promise.reject(error), error],
+    ['no Error', vi.fn().mockRejectedValue('a text'), 'a text'],
+  ])('goes to onError with its request, if it is %s', async (_, handler, expected) => {
+    const onError = vi.fn()
+    const { url, warnings } = await offer(handler, { onError })
+    expect((await fetch(`${url}/pay`)).status).toBe(500)
+    expect(onError.mock.calls.map(([got, request]) => [got === expected, request.url])).toEqual([
+      [true, '/pay'],
+    ])
+    expect(warnings).toHaveLength(1)
+  })
+
+  test.each([throws, () => Promise.reject(error)])('of onError is only logged', async (onError) => {
+    const { url, warnings } = await offer(() => Promise.reject(new Error('first')), { onError })
+    expect((await fetch(url)).status).toBe(500)
+    expect(warnings).toEqual([
+      expect.stringContaining('Error: first'),
+      expect.stringMatching(/^onError of "Billing" failed at GET "\/": RangeError: no money/),
+    ])
+  })
+
+  test('can still be reported in a stop, which waits for onError', async () => {
+    const [order, sending] = [[], Promise.withResolvers()]
+    const onError = () => sending.promise.then(() => order.push('sent'))
+    const { url, registry, registration } = await offer(throws, { onError })
+    await fetch(url)
+    const stopped = registry.shutdown({ settleMs: 0, graceMs: 60_000, after: () => order.push('after') })
+    await once(registration.server, 'close')
+    setTimeout(sending.resolve, 200)
+    await stopped
+    expect(order).toEqual(['sent', 'after'])
+  })
+
+  test('needs a function as onError, and a request listener', async () => {
+    const { registry, registration } = await offer(paid)
+    await expect(serve(registry, BILLING, paid, { onError: 'sentry' })).rejects.toThrow(
+      /onError.*must be a function/,
+    )
+    await expect(serve(registry, BILLING, registration.server, { onError: String })).rejects.toThrow(
+      /onError.*must be left out/,
+    )
+  })
+
+  test('follows the message for a logger, but no other value does', async () => {
+    const logger = { ...keptLog().logger, error: vi.fn() }
+    const handler = vi.fn().mockRejectedValueOnce(error).mockRejectedValue({ token: 'secret' })
+    const { url } = await offer(handler, {}, { logger })
+    for (const _ of [1, 2]) await fetch(url)
+    expect(logger.error.mock.calls).toEqual([
+      [expect.stringContaining('no money'), error],
+      [expect.any(String)],
+    ])
+  })
+
+  test('is the field err for pino, which cannot take a frozen one', async () => {
+    const { lines, stream } = output()
+    const handler = vi
+      .fn()
+      .mockRejectedValueOnce(error)
+      .mockRejectedValue(Object.freeze(new Error('cold')))
+    const { url } = await offer(handler, {}, { logger: Fastify({ logger: { level: 'error', stream } }).log })
+    for (const _ of [1, 2]) await fetch(`${url}/%s`)
+    expect(lines.map((line) => JSON.parse(line))).toMatchObject([
+      {
+        msg: 'the handler of "Billing" failed at GET "/%s": RangeError: no money',
+        err: { type: 'RangeError', invoice: 7, stack: error.stack },
+      },
+      { msg: expect.stringContaining('Error: cold') },
+    ])
+  })
+
+  test.each(['/pay', '/caf%c3%a9'])('is printed by a console, and so is the path %s', async (path) => {
+    const { lines, stream } = output()
+    const { url } = await offer(throws, {}, { logger: new Console(output().stream, stream) })
+    await fetch(url + path)
+    expect(lines.join('')).toMatch(new RegExp(`failed at GET "${path}".*invoice: 7`, 's'))
   })
 })
 
