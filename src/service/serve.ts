@@ -23,6 +23,9 @@ import { reportLongWait } from './wait-report.ts'
  * other nodes know it. It then tells pm2 or systemd, if one of them has started the process. It has no time limit, so a
  * rollout stalls at a process that cannot work.
  *
+ * Until its node first has the entries of the cluster, or counts as the first, the instance is `starting` with the reason
+ * `joining`, and gets no calls. Its probes run meanwhile.
+ *
  * For a request listener, such as an Express app, it starts a server that ends with the registration. That server answers
  * `/healthz` with 200 while the registry is open. It answers `/readyz` with 200 once this function has resolved, for as long as
  * `registration.ready` is true. A server that listens already, such as Fastify's, gets no routes. Answer your own

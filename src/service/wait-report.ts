@@ -27,7 +27,7 @@ export function reportLongWait(registry: Registry, registration: RegistrationHan
       whyNotJoined === undefined ? 'its node is isolated' : `its node has not joined (${whyNotJoined})`
     // The wait of `observeMs` is meant, and has lines of its own.
     const causes = [
-      ...(registration.ready ? [] : [ofState]),
+      ...(registration.ready || reason === 'joining' ? [] : [ofState]),
       ...(unreadyReason === undefined ? [] : [ofNode]),
     ]
     if (causes.length > 0 && !registration.isDraining)

@@ -84,6 +84,11 @@ export class Readiness {
     return undefined
   }
 
+  /** Whether the wait for the entries of the cluster is over, or there was no cluster to wait for. Once true, it stays true. */
+  get hasEntries(): boolean {
+    return this.unreadyReason === undefined || this.#syncWait === 'over'
+  }
+
   /** For people. Undefined unless the node is `joining`. */
   whyNotJoined(): string | undefined {
     if (this.unreadyReason !== 'joining') return undefined

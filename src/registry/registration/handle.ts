@@ -97,10 +97,16 @@ export class RegistrationHandle implements AsyncDisposable {
     return this.#untilProven(options, () => this.#untilServing())
   }
 
-  /** @internal Like `whenReady`, but the node need not have joined while `isFirstNode` returns true. */
+  /**
+   * @internal Like `whenReady`, but the node need not have joined while `isFirstNode` returns true. Only this wait lets an instance
+   * that began as `joining` become ready.
+   */
   whenReadyOrFirst(options: WhenReadyOptions, isFirstNode: () => boolean): Promise<boolean> {
     const { host } = this.#parts
-    const isReady = (): boolean => this.ready && (host.isNodeReady() || isFirstNode())
+    const isReady = (): boolean => {
+      if (this.#entry.isJoining && (host.readiness.hasEntries || isFirstNode())) this.#entry.endJoining()
+      return this.ready && (host.isNodeReady() || isFirstNode())
+    }
     return this.#untilProven(options, () => untilServing(host, isReady, this.endSignal))
   }
 

@@ -13,6 +13,7 @@ export interface RegistrationHost<Handle = never> {
   readonly tracker: Tracker
   readonly clock: Clock
   readonly catchingUp: RegistryNode['catchingUp']
+  readonly readiness: Pick<RegistryNode['readiness'], 'hasEntries'>
   readonly random: Random
   readonly maxMetaBytes: number
   readonly log: Pick<RegistryLog, 'observed'>
@@ -52,6 +53,9 @@ export interface RegistrationParts<Handle = never> {
   readonly isAwaited: boolean
   /** Ms since the epoch. */
   readonly registeredAt: number
-  /** One that begins as `ended` is never published. Like one that begins as `draining`, it never shows the state `ready`. */
-  readonly begins: 'open' | 'draining' | 'ended'
+  /**
+   * One that begins as `ended` is never published. Like one that begins as `draining`, it never shows the state `ready`. One that
+   * begins as `joining` shows `starting` in place of `ready`, until `OwnEntry.endJoining`.
+   */
+  readonly begins: 'open' | 'joining' | 'draining' | 'ended'
 }

@@ -9,6 +9,9 @@ import { SERVICE_TOPIC, toInstance, type ServiceMeta } from '../definition/insta
 import { FIELD_FAULTS } from '../definition/validation.ts'
 import type { RegistrationParts } from './host.ts'
 
+/** The state of an instance of `serve` whose node lacks the entries of the cluster. Its handler would read an empty replica. */
+const JOINING = { state: 'starting', reason: 'joining' } as const
+
 /** The entry of one registration in the tracker. It writes the definition, with the state that the health decides. */
 export class OwnEntry {
   /** False once the registration has ended. */
@@ -20,6 +23,7 @@ export class OwnEntry {
   #health: Health | undefined
   #definition: ServiceDefinition
   #published: ServiceMeta
+  #isJoining: boolean
 
   /**
    * Throws as `tracker.track`.
@@ -32,7 +36,8 @@ export class OwnEntry {
     this.#onLost = onLost
     this.#definition = definition
     this.#health = parts.health === undefined ? undefined : this.#createHealth(parts.health)
-    if (begins !== 'open') this.needHealth().drain()
+    this.#isJoining = begins === 'joining'
+    if (begins === 'draining' || begins === 'ended') this.needHealth().drain()
     const meta = this.#describe(definition)
     this.isActive = begins !== 'ended'
     if (this.isActive) {
@@ -66,6 +71,16 @@ export class OwnEntry {
     return this.#health
   }
 
+  get isJoining(): boolean {
+    return this.#isJoining
+  }
+
+  /** Lets the instance show the state `ready`. */
+  endJoining(): void {
+    this.#isJoining = false
+    this.#publishState()
+  }
+
   /** For a state that is set by hand, or by a drain. */
   needHealth(): Health {
     return (this.#health ??= this.#createHealth())
@@ -78,10 +93,7 @@ export class OwnEntry {
       {
         clock: host.clock,
         random: host.random,
-        onChange: () => {
-          // Probes run until the registry has closed. By then it accepts no changes. Nor does an entry before its first write.
-          if (!host.tracker.closed && this.#ref !== 0) this.#publishHealth()
-        },
+        onChange: () => this.#publishState(),
         onGone: (run) => {
           monitor.close('unhealthy')
           host.failed(this.instance, run)
@@ -98,7 +110,9 @@ export class OwnEntry {
     return health
   }
 
-  #publishHealth(): void {
+  #publishState(): void {
+    // Probes run until the registry has closed. By then it accepts no changes. Nor does an entry before its first write.
+    if (this.#parts.host.tracker.closed || this.#ref === 0) return
     try {
       this.publish()
     } catch (error) {
@@ -130,11 +144,18 @@ export class OwnEntry {
     if (meta['state'] === 'draining') host.flush()
   }
 
-  /** The description for other nodes. A state set by probes, by hand or by a drain overrides that of the definition. */
+  /** The description for other nodes. */
   #describe(definition: ServiceDefinition): JsonObject {
     const { host, registeredAt } = this.#parts
     checkMetadata(definition)
-    if (this.#health === undefined) return toMeta(definition, host.zone, registeredAt)
+    const shown = this.#withHealth(definition)
+    const isHeld = this.#isJoining && shown.state === 'ready'
+    return toMeta(isHeld ? { ...shown, ...JOINING } : shown, host.zone, registeredAt)
+  }
+
+  /** A state set by probes, by hand or by a drain overrides that of the definition. */
+  #withHealth(definition: ServiceDefinition): Parameters<typeof toMeta>[0] {
+    if (this.#health === undefined) return definition
     const { report, manualState } = this.#health
     const isManual = report.reason === 'manual'
     const state =
@@ -142,7 +163,7 @@ export class OwnEntry {
         ? definition
         : { state: report.state, reason: isManual ? manualState?.reason : report.reason }
     const capabilities = { ...definition.capabilities, ...report.capabilities }
-    return toMeta({ ...definition, ...state, capabilities }, host.zone, registeredAt)
+    return { ...definition, ...state, capabilities }
   }
 }
 

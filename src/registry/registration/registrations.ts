@@ -53,7 +53,7 @@ export interface ServedOptions extends Pick<RegisterOptions, 'health'> {
 
 export interface RegistrationsParts extends Pick<
   RegistryNode,
-  'tracker' | 'clock' | 'catchingUp' | 'options'
+  'tracker' | 'clock' | 'catchingUp' | 'readiness' | 'options'
 > {
   readonly log: RegistryLog
   readonly drain: Drain
@@ -152,7 +152,8 @@ export class Registrations {
     }
     if (monitor !== undefined) checkMonitor(monitor)
     const definition = defineWithin(spec, this.#host.maxMetaBytes)
-    const { clock } = this.#parts
+    const { clock, readiness } = this.#parts
+    const isJoining = isAwaited && !readiness.hasEntries
     const lease = leaseMs === undefined ? undefined : Monitor.lease(leaseMs, { clock })
     try {
       const registration = new RegistrationHandle({
@@ -166,7 +167,7 @@ export class Registrations {
         isAwaited,
         // Other nodes refuse a time before 1970, which only a wrong clock gives.
         registeredAt: Math.max(0, clock.wallNow()),
-        begins: this.#isDraining ? 'draining' : 'open',
+        begins: this.#isDraining ? 'draining' : isJoining ? 'joining' : 'open',
       })
       this.#registrations.add(registration)
       // A listener of its first event may have begun the drain.
