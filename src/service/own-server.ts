@@ -1,13 +1,12 @@
-import { once } from 'node:events'
 import type { Server } from 'node:http'
 import type { AddressInfo, Server as AnyServer } from 'node:net'
-import { http } from '../base/node-http.ts'
 import { RollcallError, toError } from '../base/errors.ts'
 import { describeLost, type Participant } from '../base/stop/participant.ts'
 import { KEEP_ALIVE_MS, ServerCloser } from '../base/stop/server-closer.ts'
 import type { Registry } from '../registry/registry.ts'
 import { warn } from '../tracker/log/logger.ts'
 import type { GuardedHandler } from './guarded-handler.ts'
+import type { Unbound } from './listen.ts'
 import { RunningHandlers } from './running-handlers.ts'
 
 export const PROBE_PATHS = ['/healthz', '/readyz'] as const
@@ -31,16 +30,17 @@ export function noteService(server: AnyServer, name: string): void {
   server.once('close', () => services.delete(server))
 }
 
-/** Starts an HTTP server, for whose requests and handlers a stop waits. Without `host`, it listens on all interfaces. Rejects with `ROLLCALL_START_FAILED`. */
+/** Starts an HTTP server, for whose requests and handlers a stop waits. Rejects with `ROLLCALL_START_FAILED`. */
 export async function startServer(
   { lifecycle, tracker }: Registry,
   service: string,
   handler: GuardedHandler,
   probes: Probes | undefined,
-  { host, port }: { readonly host: string | undefined; readonly port: number },
+  { server, listen }: Unbound,
+  port: number,
 ): Promise<OwnServer> {
   const handlers = new RunningHandlers()
-  const server: Server = http().createServer((request, response) => {
+  server.on('request', (request, response) => {
     const { url = '' } = request
     const path =
       probes && PROBE_PATHS.find((each) => url.startsWith(each) && (url[each.length] ?? '?') === '?')
@@ -55,8 +55,7 @@ export async function startServer(
   // Before it listens, because another service may start in the same turn.
   noteService(server, service)
   try {
-    // Otherwise all workers of `node:cluster` or pm2 would get the same free port, even those of different services.
-    await once(server.listen({ port, host, exclusive: port === 0 }), 'listening')
+    await listen?.(port)
   } catch (cause) {
     services.delete(server)
     const [, holder] =

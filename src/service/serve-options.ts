@@ -20,7 +20,12 @@ export interface ServeOptions extends WhenReadyOptions {
    * `worker.disconnect()` does not close it: stop such a worker with SIGTERM.
    */
   readonly port?: number | undefined
-  /** The address that the server listens on. Only with a request listener. Default: loopback if the node listens only there, or else all interfaces. */
+  /**
+   * The address that the server listens on. Only with a request listener. Default: loopback if the node listens only there. If the node
+   * listens on one other IP address and has no `advertise`, that address and loopback. Otherwise all interfaces.
+   *
+   * With that address and loopback, `maxConnections` and `getConnections` of the server do not count the connections on loopback.
+   */
   readonly host?: string | undefined
   /** Whether the server answers `/healthz` and `/readyz` itself. Only with a request listener. Default: true. */
   readonly probeRoutes?: boolean | undefined
@@ -35,7 +40,11 @@ export interface ServeOptions extends WhenReadyOptions {
   readonly health?: HealthOptions | undefined
   /** How long the instance must serve real requests before it is ready, ms. Default: the variable `ROLLCALL_OBSERVE_MS`, or else 0. */
   readonly observeMs?: number | undefined
-  /** Whether to tell pm2 or systemd. With several services, await each in turn, and set `false` on all but the last. Default: true. */
+  /**
+   * Whether to tell pm2 or systemd. With several services, await each in turn, and set `false` on all but the last. Default: true.
+   *
+   * A child process inherits the variables of the supervisor, so set `false` there.
+   */
   readonly notify?: boolean | undefined
   /**
    * After this time, a node that has met no other one, and has no answer from any seed, counts as the first of its cluster.

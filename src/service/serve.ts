@@ -1,18 +1,17 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { isIP, type Server } from 'node:net'
+import type { Server } from 'node:net'
 import { RollcallError, toError } from '../base/errors.ts'
-import { isLoopback } from '../base/this-host.ts'
 import { checkRegistry } from '../base/checks.ts'
 import { argumentError } from '../base/validation.ts'
 import type { ServiceSpec } from '../registry/api/types.ts'
 import { defineWithin } from '../registry/definition/definition.ts'
-import { hostsIn } from '../registry/definition/local-addresses.ts'
 import { isGrpcServer, type GrpcServer } from '../registry/registration/grpc-server.ts'
 import type { RegistrationHandle } from '../registry/registration/handle.ts'
 import type { Registry } from '../registry/registry.ts'
 import { logError, warn } from '../tracker/log/logger.ts'
 import { isServer } from '../tracker/monitors/follow.ts'
 import { guardedHandler } from './guarded-handler.ts'
+import { serverFor } from './listen.ts'
 import { noteService, startServer } from './own-server.ts'
 import { resolveServeOptions, type ServeOptions } from './serve-options.ts'
 import { isAwaitedBySystemd, notifySupervisor } from './supervisor.ts'
@@ -33,6 +32,9 @@ import { reportLongWait } from './wait-report.ts'
  *
  * In its own server, an error of the handler is logged, goes to `onError`, and costs one request: it gets 500, or is cut if its response has
  * begun. Idle connections stay open for 75 s. `registration.server` gives the server, to change that or to attach WebSockets.
+ *
+ * In a simulation, that server opens no socket, and runs on virtual time. It ignores `port` and `host`, and of an `address` in the
+ * definition it keeps only the path. On a plain `MemoryNetwork`, the server is real.
  *
  * A stop waits for the promise of the handler, also after the response. So a handler starts a stop without awaiting it.
  *
@@ -66,7 +68,9 @@ export async function serve<Metadata extends object>(
 
   let served: RegistrationHandle | undefined
   const probes = { '/healthz': () => !registry.closed, '/readyz': () => served?.ready === true }
-  const place = { port, host: host ?? loopbackOf(registry) }
+  const { simulatedHttp } = registry.local.transport
+  if (!isOwn && isServer(handler)) simulatedHttp?.refuseRealServer()
+  const simulated = isOwn ? simulatedHttp?.createServer(service.address) : undefined
   const log = (text: string, error?: unknown): void => logError(registry.tracker, text, error)
   const { server, close: closeServer } = isOwn
     ? await startServer(
@@ -74,7 +78,8 @@ export async function serve<Metadata extends object>(
         service.name,
         guardedHandler(handler, service.name, log, onError),
         probeRoutes ? probes : undefined,
-        place,
+        simulated ?? serverFor(registry, host),
+        port,
       )
     : { server: handler, close: (): void => undefined }
   if (!isGrpcServer(server) && server.listening) noteService(server, service.name)
@@ -84,7 +89,10 @@ export async function serve<Metadata extends object>(
   let registration: RegistrationHandle | undefined
   let endReport = (): void => undefined
   try {
-    registration = registry.registerServed(service, { server, isOwn, health })
+    registration = registry.registerServed(
+      simulated === undefined ? service : { ...service, address: simulated.address },
+      { server, isOwn, health },
+    )
     endReport = reportLongWait(registry, registration)
     if (registration.active) registration.endSignal.addEventListener('abort', closeServer)
     else closeServer()
@@ -117,13 +125,6 @@ export async function serve<Metadata extends object>(
     })
   }
   return served
-}
-
-/** The loopback address of a node that other hosts cannot reach. Otherwise undefined. */
-function loopbackOf({ tracker, local }: Registry): string | undefined {
-  const hosts = hostsIn(tracker.addresses)
-  if (local.transport.isOnAllInterfaces === true || !hosts.every(isLoopback)) return undefined
-  return hosts.find((host) => isIP(host) !== 0) ?? '127.0.0.1'
 }
 
 /** Under systemd, a node that is no seed may be the first too. The old process has stopped already, so waiting would protect nothing. */

@@ -28,3 +28,28 @@ export function afterPromises(callback: () => void): void {
   pending += BATCH
   for (let count = 0; count < BATCH; count++) setImmediate(run)
 }
+
+/** Code that sets immediates without an end must not stop the clock. */
+const MAX_TURNS = 100
+/** The immediates that `afterImmediates` has set, and that have not run yet. */
+let waiting = 0
+
+/**
+ * Like `afterPromises`, but it also waits for the immediates of other code. Those would run only after the whole batch, and
+ * so many virtual seconds late. Express, for example, sets one before it answers 404.
+ */
+export function afterImmediates(callback: () => void): void {
+  const check = (turn: number): void => {
+    const all = process.getActiveResourcesInfo().filter((kind) => kind === 'Immediate').length
+    if (all <= pending + waiting || turn === MAX_TURNS) {
+      callback()
+      return
+    }
+    waiting++
+    setImmediate(() => {
+      waiting--
+      check(turn + 1)
+    })
+  }
+  afterPromises(() => check(0))
+}

@@ -1,5 +1,6 @@
 import { isError } from '../base/realms.ts'
 import { subscription, type Subscription } from '../base/subscription.ts'
+import { simulatedHttp } from './calls/http-server.ts'
 import { MemoryNetwork } from './memory/network.ts'
 import { memoryTransport } from './memory/transport.ts'
 import type { MemoryTransport, MemoryTransportOptions } from './memory/transport.ts'
@@ -126,6 +127,7 @@ export class SimulatedNetwork {
    */
   transport(options: MemoryTransportOptions = {}): MemoryTransport {
     const transport = memoryTransport(this.#network, options)
+    transport.simulatedHttp = simulatedHttp(transport.host, this.clock)
     this.#transports.set(transport.address, transport)
     return transport
   }

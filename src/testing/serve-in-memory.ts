@@ -1,14 +1,13 @@
 import { RollcallError } from '../base/errors.ts'
-import type { OpenSimulated } from '../calls/http/connections.ts'
 import { checkRegistry } from '../base/checks.ts'
 import { argumentError } from '../base/validation.ts'
 import type { ServiceSpec } from '../registry/api/types.ts'
 import { defineService } from '../registry/definition/definition.ts'
 import type { RegistrationHandle } from '../registry/registration/handle.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { Host } from './memory/network.ts'
 import type { MemoryTransport } from './memory/transport.ts'
-import { SimulatedPool } from './calls/pool.ts'
+import { HandlerConnection } from './calls/handler-connection.ts'
+import { addServer } from './calls/server.ts'
 
 /**
  * Registers an instance whose calls go to a function, without sockets. The registry must be on a `MemoryNetwork` or in a
@@ -34,13 +33,9 @@ export function serveInMemory<Metadata extends object>(
       'ROLLCALL_INVALID_ARGUMENT',
       'serveInMemory needs a registry without a real network. Create it with the option transport: memoryTransport(network)',
     )
-  const { servers } = host.network
-  const server = { host, handler, origin: `http://server-${servers.size + 1}.invalid:3000` }
-  servers.set(
-    server.origin,
-    (from: Host): OpenSimulated =>
-      (options, events) =>
-        new SimulatedPool(from, server, options, events),
+  const { origin }: URL = addServer(
+    host,
+    (socket) => new HandlerConnection(socket, { host, handler, origin }),
   )
-  return registry.register({ ...service, address: server.origin })
+  return registry.register({ ...service, address: origin })
 }

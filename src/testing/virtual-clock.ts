@@ -2,7 +2,7 @@ import { toError } from '../base/errors.ts'
 import type { Clock, Timer } from '../base/time/clock.ts'
 import { withStalls } from '../base/time/deadline.ts'
 import { checkOption } from '../base/validation.ts'
-import { afterPromises } from './after-promises.ts'
+import { afterImmediates, afterPromises } from './after-promises.ts'
 import { Cpu } from './cpu.ts'
 import { TimerHeap, VirtualTimer } from './timer-heap.ts'
 import type { TimerOwner } from './timer-heap.ts'
@@ -22,6 +22,7 @@ export class VirtualClock implements Clock {
   #wallOffset = VIRTUAL_WALL_START
   #order = 0
   #advancing = false
+  #afterWork = afterPromises
   /** Number of callbacks that have run: a measure of the cost of a run. */
   #steps = 0
 
@@ -44,6 +45,11 @@ export class VirtualClock implements Clock {
 
   setTimer(callback: () => void, ms: number): Timer {
     return this.schedule(callback, ms, undefined)
+  }
+
+  /** @internal From now on, `setImmediate` takes no virtual time either. That makes each step slower. */
+  waitForImmediates(): void {
+    this.#afterWork = afterImmediates
   }
 
   /** Creates the clock of one node. */
@@ -72,7 +78,7 @@ export class VirtualClock implements Clock {
       const step = (): void => {
         try {
           if (this.#runNext(end)) {
-            afterPromises(step)
+            this.#afterWork(step)
             return
           }
         } catch (error) {
@@ -83,7 +89,7 @@ export class VirtualClock implements Clock {
         resolve()
       }
       // Promises of the caller settle first.
-      afterPromises(step)
+      this.#afterWork(step)
     }).finally(() => {
       this.#advancing = false
     })

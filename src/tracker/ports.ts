@@ -1,3 +1,4 @@
+import type { SimulatedHttp } from '../base/simulated-http.ts'
 import type { NodeId } from '../core/frame.ts'
 import type { RollcallError } from '../base/errors.ts'
 import type { Load } from '../base/time/load.ts'
@@ -277,8 +278,12 @@ export interface NetworkFacts {
   readonly cluster?: string
   /** @internal Whether it listens on all interfaces. `addresses` then has only loopback while the host has no other address. */
   readonly isOnAllInterfaces?: boolean
+  /** @internal The IP address at which it listens, if that is a single one, and it has no `advertise`. */
+  readonly onlyHost?: string | undefined
   /** @internal Whether its network is simulated. A node on it has no log by default. */
   readonly isSimulated?: boolean
   /** @internal An `OpenSimulated` of `src/calls/http`, if a handler of a test answers at this origin. */
   simulatedServer?(origin: string): unknown
+  /** @internal Only in a simulation, whose virtual time real sockets cannot follow. */
+  readonly simulatedHttp?: SimulatedHttp | undefined
 }

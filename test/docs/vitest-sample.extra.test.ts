@@ -20,5 +20,5 @@ test('the Vitest file of the manual passes', async () => {
     [resolve('node_modules/vitest/vitest.mjs'), 'run'],
     { cwd, env: USER_ENV },
   )
-  expect(stdout).toContain('2 passed')
+  expect(stdout).toMatch(/Tests.*1 passed/)
 })

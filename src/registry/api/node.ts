@@ -25,5 +25,8 @@ export interface NodeState {
   /** How far the node has come in joining its cluster. */
   readonly catchingUp: Pick<LocalNode['catchingUp'], 'seedSearch' | 'seemsFirst'>
   readonly options: Pick<LocalNode['options'], 'maxMetaBytes'>
-  readonly transport: Pick<LocalNode['transport'], 'isOnAllInterfaces' | 'simulatedServer'>
+  readonly transport: Pick<
+    LocalNode['transport'],
+    'isOnAllInterfaces' | 'onlyHost' | 'simulatedServer' | 'simulatedHttp'
+  >
 }

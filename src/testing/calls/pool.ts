@@ -5,8 +5,13 @@ import { inBackground } from '../../base/time/system.ts'
 import type { Connections, SimulatedEvents } from '../../calls/http/connections.ts'
 import type { Host } from '../memory/network.ts'
 import { encodeRequest } from './encode-request.ts'
-import { connect, type Server } from './server.ts'
 import type { Piece, ResponseHead, Socket, SocketOwner } from './socket.ts'
+
+interface Server {
+  readonly origin: string
+  /** Returns the caller's end of a new connection. It gets `accept`, a reset, or nothing. */
+  connect(): Socket
+}
 
 /** The defaults of undici. */
 const DEFAULTS = { connectTimeout: 10_000, keepAliveTimeout: 4_000 }
@@ -62,6 +67,8 @@ interface Running {
   readonly handler: Dispatcher.DispatchHandler
   readonly controller: Dispatcher.DispatchController
   isUploading: boolean
+  /** The response has asked to close the connection. */
+  isLast?: boolean
 }
 
 /** The caller's end of a connection. */
@@ -75,7 +82,7 @@ class Connection implements SocketOwner {
 
   constructor(pool: SimulatedPool) {
     const { host, server, options } = (this.#pool = pool)
-    this.#socket = connect(host, server)
+    this.#socket = server.connect()
     this.#socket.owner = this
     this.#timer = host.process.clock.setTimer(
       () => this.#fail(errorOf('UND_ERR_CONNECT_TIMEOUT', 'Connect Timeout Error')),
@@ -115,6 +122,7 @@ class Connection implements SocketOwner {
     } else if (piece.kind === 'data') handler.onResponseData?.(controller, piece.bytes)
     else if (piece.kind === 'response') {
       this.#state = 'used'
+      running.isLast = piece.headers.some(([name, value]) => name === 'connection' && /close/i.test(value))
       handler.onResponseStart?.(controller, piece.status, byName(piece.headers), piece.statusText)
       if (!piece.hasBody && this.#running === running) this.#complete(running)
     } else this.#complete(running)
@@ -156,7 +164,7 @@ class Connection implements SocketOwner {
     )
   }
 
-  #complete({ handler, controller, isUploading }: Running): void {
+  #complete({ handler, controller, isUploading, isLast = false }: Running): void {
     const { host, options } = this.#pool
     this.#running = undefined
     this.#socket.resume()
@@ -164,7 +172,7 @@ class Connection implements SocketOwner {
       () => this.#pool.release(this, false),
       options.keepAliveTimeout ?? DEFAULTS.keepAliveTimeout,
     )
-    this.#pool.release(this, !isUploading)
+    this.#pool.release(this, !isUploading && !isLast)
     handler.onResponseEnd?.(controller, {})
   }
 

@@ -1,20 +1,27 @@
-import { ReadableStream, type ReadableStreamDefaultController } from 'node:stream/web'
-import { hasTag } from '../../base/realms.ts'
+import type { OpenSimulated } from '../../calls/http/connections.ts'
 import type { Host } from '../memory/network.ts'
-import { Socket, type Piece, type RequestHead, type SocketOwner } from './socket.ts'
+import { SimulatedPool } from './pool.ts'
+import { Socket, type SocketOwner } from './socket.ts'
 
-type Handler = (request: Request) => Response | Promise<Response>
+/** Takes the server's end of a new connection from the node at `caller`. Returns undefined to refuse it. */
+export type Accept = (socket: Socket, caller: string) => SocketOwner | undefined
 
-export interface Server {
-  readonly host: Host
-  readonly origin: string
-  readonly handler: Handler
+/** Lets the callers of a network connect to a server in this process. Returns its address, which only they can use. */
+export function addServer(host: Host, accept: Accept): URL {
+  const { servers } = host.network
+  const url = new URL(`http://server-${servers.size + 1}.invalid:3000`)
+  const { origin } = url
+  servers.set(
+    origin,
+    (from: Host): OpenSimulated =>
+      (options, events) =>
+        new SimulatedPool(from, { origin, connect: () => connect(from, host, accept) }, options, events),
+  )
+  return url
 }
 
-/** Returns the caller's end of a new connection. It gets `accept`, a reset, or nothing. */
-export function connect({ process, network }: Host, server: Server): Socket {
+function connect({ process, network }: Host, { process: target }: Host, accept: Accept): Socket {
   const { settings } = network
-  const target = server.host.process
   let isAccepted = false
   const [near, far] = Socket.pair(settings, process, {
     address: target.address,
@@ -28,104 +35,14 @@ export function connect({ process, network }: Host, server: Server): Socket {
   })
   far.owner = {
     received() {
-      isAccepted = target.state === 'running' && !settings.rejects(process.address, target.address)
-      if (isAccepted) far.owner = new Accepted(far, server)
+      const isReached = target.state === 'running' && !settings.rejects(process.address, target.address)
+      far.owner = isReached ? accept(far, process.address) : undefined
+      isAccepted = far.owner !== undefined
+      if (isAccepted) far.send({ kind: 'accept' })
       else far.close()
     },
     reset: () => undefined,
   }
   near.send({ kind: 'connect' })
   return near
-}
-
-/** The server's end of a connection. It serves one request at a time. */
-class Accepted implements SocketOwner {
-  readonly #socket: Socket
-  readonly #server: Server
-  /** Until its response is complete. The signal of a request works only while the request is referenced. */
-  #running: { readonly left: AbortController; request?: Request } | undefined
-  #body: ReadableStreamDefaultController<Uint8Array> | undefined
-
-  constructor(socket: Socket, server: Server) {
-    this.#socket = socket
-    this.#server = server
-    server.host.onStop.add(this.#onStop)
-    socket.send({ kind: 'accept' })
-  }
-
-  received(piece: Piece): void {
-    if (piece.kind === 'request') this.#serve(piece).catch(() => this.reset())
-    else if (piece.kind === 'data') {
-      this.#body?.enqueue(new Uint8Array(piece.bytes))
-      if (this.#running !== undefined && (this.#body?.desiredSize ?? 1) <= 0) this.#socket.pause()
-    } else {
-      this.#body?.close()
-      this.#body = undefined
-    }
-  }
-
-  reset(): void {
-    this.#close()
-    const reason = new DOMException('The connection was closed', 'AbortError')
-    this.#body?.error(reason)
-    this.#running?.left.abort(reason)
-  }
-
-  /**
-   * A node that stops aborts the running request. After a crash, the connection only closes, because no code of the
-   * process may run, not even a listener of the signal.
-   */
-  readonly #onStop = (): void => (this.#server.host.hasCrashed ? this.#close() : this.reset())
-
-  #close(): void {
-    this.#server.host.onStop.delete(this.#onStop)
-    this.#socket.close()
-  }
-
-  async #serve(head: RequestHead): Promise<void> {
-    const { signal } = (this.#running = { left: new AbortController() }).left
-    const { status, statusText, headers, body } = await this.#answer(head, signal)
-    const hasBody = body !== null && head.method !== 'HEAD' && !signal.aborted
-    this.#socket.send({ kind: 'response', status, statusText, headers: [...headers], hasBody })
-    if (hasBody) await this.#socket.sendBody(chunksOf(body, signal))
-    else body?.cancel().catch(() => undefined)
-    this.#running = undefined
-    this.#socket.resume()
-  }
-
-  async #answer({ method, path, headers, hasBody }: RequestHead, signal: AbortSignal): Promise<Response> {
-    try {
-      const { origin, handler } = this.#server
-      const body = hasBody && method !== 'GET' && method !== 'HEAD' ? this.#openBody() : null
-      const request = new Request(origin + path, { method, headers, body, signal, duplex: 'half' })
-      if (this.#running !== undefined) this.#running.request = request
-      const response = await handler(request)
-      if (hasTag(response, 'Response') && response.type !== 'error') return response
-      throw new TypeError('The handler must return a Response')
-    } catch (error) {
-      return new Response(String(error), { status: 500 })
-    }
-  }
-
-  #openBody(): ReadableStream<Uint8Array> {
-    return new ReadableStream<Uint8Array>(
-      {
-        start: (controller) => void (this.#body = controller),
-        pull: () => this.#socket.resume(),
-        cancel: () => {
-          this.#body = undefined
-          this.#socket.resume()
-        },
-      },
-      { highWaterMark: this.#server.host.network.settings.windowBytes, size: ({ length }) => length },
-    )
-  }
-}
-
-/** Cancels the body when the caller leaves, even if it is silent then. */
-async function* chunksOf(body: NonNullable<Response['body']>, signal: AbortSignal): AsyncIterable<unknown> {
-  const reader = body.getReader()
-  const cancel = (): void => void reader.cancel(signal.reason).catch(() => undefined)
-  signal.addEventListener('abort', cancel)
-  for (let chunk; !(chunk = await reader.read()).done;) yield chunk.value
 }

@@ -26,7 +26,12 @@ export type Piece =
   | { readonly kind: 'connect' | 'accept' | 'end' }
 
 /** The sender says `full` after each window of a body. The receiver answers `more` when it has read so far. */
-type Signal = { readonly kind: 'full' } | { readonly kind: 'more' } | { readonly kind: 'reset' }
+type Signal = { readonly kind: 'full' } | { readonly kind: 'more' } | { readonly kind: 'reset' } | Fin
+
+/** Unlike a reset, it closes the connection only when the receiver has read all that came before. */
+interface Fin {
+  readonly kind: 'fin'
+}
 
 export type Chunks = AsyncIterable<unknown> | Iterable<unknown>
 
@@ -41,7 +46,7 @@ export class Socket {
   owner: SocketOwner | undefined
   readonly #stream: ReliableStream<Piece | Signal>
   readonly #windowBytes: number
-  readonly #unread = new Denque<Piece | { readonly kind: 'full' }>()
+  readonly #unread = new Denque<Piece | Fin | { readonly kind: 'full' }>()
   #isPaused = false
   #isClosed = false
   #onMore: (() => void) | undefined
@@ -100,6 +105,12 @@ export class Socket {
     this.#stream.sendLast({ kind: 'reset' })
   }
 
+  /** Closes it, but still delivers what was sent. */
+  end(): void {
+    this.send({ kind: 'fin' })
+    this.#stop()
+  }
+
   #stop(): void {
     this.#isClosed = true
     this.#unread.clear()
@@ -122,6 +133,7 @@ export class Socket {
   #read(): void {
     for (let piece; !this.#isPaused && (piece = this.#unread.shift()) !== undefined;) {
       if (piece.kind === 'full') this.send({ kind: 'more' })
+      else if (piece.kind === 'fin') this.#arrived({ kind: 'reset' })
       else this.owner?.received(piece)
     }
   }

@@ -82,7 +82,7 @@ interface DialCallbacks {
 export class MemoryNetwork {
   /** Internal: used by the transports of this network. */
   readonly settings: NetworkSettings
-  /** @internal What `serveInMemory` has started, by origin. An entry stays, so that calls of a stopped server are refused. */
+  /** @internal What `serve` and `serveInMemory` have started, by origin. An entry stays, so that calls of a stopped server are refused. */
   readonly servers = new Map<string, (caller: Host) => unknown>()
   readonly #listeners = new Map<string, Listener>()
   /** A real node begins one handshake in each turn of its event loop, so its neighbours do not wait for all of them. */

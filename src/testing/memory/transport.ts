@@ -1,5 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError } from '../../base/errors.ts'
+import type { SimulatedHttp } from '../../base/simulated-http.ts'
 import type { Clock, Random, Timer } from '../../base/time/clock.ts'
 import { NO_LOAD, type Load } from '../../base/time/load.ts'
 import type {
@@ -81,6 +82,8 @@ export class MemoryTransport implements Transport {
   readonly isSimulated = true
   /** @internal */
   readonly host: Host
+  /** @internal Only a `SimulatedNetwork` sets it. A plain `MemoryNetwork` may carry a whole application, whose servers must be real. */
+  simulatedHttp: SimulatedHttp | undefined
   readonly #network: MemoryNetwork
   readonly #clock: Clock
   readonly #random: Random
