@@ -25,10 +25,14 @@ import {
   type Suspicion,
   type TrackerEvents,
 } from './types.ts'
+import { waitUntil } from '../base/time/waits.ts'
 import { checkOptions } from '../base/validation.ts'
 import { TopicReaders } from './watch/topic-readers.ts'
 import type { TopicWatch, TopicWatchOptions } from './watch/types.ts'
 import { Watch } from './watch/watch.ts'
+
+/** The part of the time until `closeBy` that is kept for the goodbye, ms. */
+const GOODBYE_MS = 500
 
 /** A new meta, or a function that returns it from the current one. */
 export type MetaUpdate<Meta = Json, Input = Meta> = Input | ((meta: Meta) => Input)
@@ -57,7 +61,8 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   readonly #readiness: Readiness
   readonly #events = new EventQueue()
   readonly #readers = new TopicReaders((topic) => this.#engine.known.replica.list(topic), this.#events)
-  readonly #lastWork = new Set<() => Promise<void>>()
+  readonly #lastWork = new Set<(deadline: number) => Promise<void>>()
+  #closeBy = Infinity
   readonly #dependents = new Set<{ close(): Promise<void> }>()
   #closing: Promise<void> | undefined
   #isFinishing = false
@@ -344,10 +349,15 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     return () => void this.#dependents.delete(dependent)
   }
 
-  /** @internal Makes `close` await `work` after the event `close`. Returns a function that ends this. */
-  awaitAtClose(work: () => Promise<void>): () => void {
+  /** @internal Makes `close` await `work` after the event `close`. It gets the time of `closeBy`. Returns a function that ends this. */
+  awaitAtClose(work: (deadline: number) => Promise<void>): () => void {
     this.#lastWork.add(work)
     return () => void this.#lastWork.delete(work)
+  }
+
+  /** @internal Makes a later `close` stop waiting for other nodes at this time of `clock.now()`. */
+  closeBy(deadline: number): void {
+    this.#closeBy = deadline
   }
 
   /**
@@ -398,12 +408,14 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
       ? this.#engine.exchange()
       : Promise.resolve()
     const works = [exchanged, ...hooks.flatMap(({ work }) => work ?? [])]
-    const stopping = hooks.length > 0 ? Promise.all(works).then(stop) : stop()
+    const { clock } = this.#internals
+    const stopping =
+      hooks.length > 0 ? waitUntil(clock, this.#closeBy - GOODBYE_MS, Promise.all(works)).then(stop) : stop()
     this.#events.push(() => this.#readers.close())
-    await stopping
+    await waitUntil(clock, this.#closeBy, stopping)
     for (const dependent of this.#dependents) await guarded(Reflect.get(dependent, 'close')).call(dependent)
     this.dispatch('close')
-    await Promise.all([...this.#lastWork].map((work) => work()))
+    await Promise.all([...this.#lastWork].map((work) => work(this.#closeBy)))
   }
 }
 

@@ -9,12 +9,14 @@ import {
 } from '../../src/presence/postgres/index.ts'
 import type { Row } from '../../src/presence/postgres/table.ts'
 import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
+import { keptLog } from '../support/kept-log.ts'
 
 // The SQL itself is tested in sockets/writer.extra.test.ts.
 
 /** One server, whose database remembers the last row of each key, and the keys of each write. */
 async function setUp(net: SimulatedNetwork, options?: RecordOptions) {
-  const [node] = await cluster(1, { net })
+  const { logger, warnings } = keptLog()
+  const [node] = await cluster(1, { net, each: () => ({ logger }) })
   const presence = createPresence(node!.tracker, { graceMs: 0 })
   const rows = new Map<string, Row>()
   const pool = {
@@ -55,6 +57,7 @@ async function setUp(net: SimulatedNetwork, options?: RecordOptions) {
     pool,
     rows,
     problems,
+    warnings,
     enter,
     saved: recordLastSeen(presence, pool, options),
   }
@@ -351,6 +354,73 @@ describe('a stop', () => {
     const { seconds, problem } = await stopWith((pool) => (pool.failure = new Error('away')))
     expect([seconds, problem]).toEqual([60, expect.stringMatching(/^ROLLCALL_LAST_SEEN_LOST .*away$/)])
   })
+
+  test.each([
+    ['a missing table', { code: '42P01' }, 0],
+    ['a missing grant', { code: '42501' }, 0],
+    ['a missing schema', { code: '3F000' }, 0],
+    ['a missing database', { code: '3D000' }, 0],
+    ['a wrong password', { code: '28P01' }, 0],
+    ['an ended client', { message: 'Client was closed and is not queryable' }, 0],
+    ['an ended pool', { message: 'Cannot use a pool after calling end on the pool' }, 0],
+    ['a database that starts', { code: '57P03' }, 60],
+    ['a standby', { code: '25006' }, 60],
+    ['an internal error', { code: 'XX042' }, 60],
+  ])('with %s, %j, waits %i s', async (_, fields, waitS) => {
+    const { seconds, problem } = await stopWith(
+      (pool) => (pool.failure = Object.assign(new Error('no'), fields)),
+    )
+    expect([seconds, problem]).toEqual([waitS, expect.stringMatching(/^ROLLCALL_LAST_SEEN_LOST 1 row /)])
+  })
+
+  test('saves the rows if the table was created since the last attempt', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { node, pool, rows, enter, warnings } = await setUp(net)
+      pool.failure = Object.assign(new Error('no table'), { code: '42P01' })
+      enter('ada')
+      await net.run(5_000)
+      pool.failure = undefined
+      await net.run(1_000)
+      await net.settle(node.registry.shutdown())
+      expect([rows.get('ada')!.online, warnings]).toEqual([false, []])
+    }))
+
+  test.each([
+    ['is away', undefined, 8_500, /^2 rows of last seen are not saved: .*away$/],
+    ['hangs', undefined, 8_500, /^2 rows of last seen are not saved: the database has not answered/],
+    ['is away', 90_000, 91_500, /^2 rows/],
+  ])(
+    'whose database %s, with graceMs %s, begins after at %i ms, and logs the rows',
+    (fault, graceMs, atMs, line) =>
+      simulate({ seed: 1 }, async (net) => {
+        const { node, pool, enter, warnings, problems } = await setUp(net)
+        for (const key of ['ada', 'bob']) enter(key)
+        await net.run(5_000)
+        if (fault === 'hangs') pool.query = () => new Promise(() => undefined)
+        else pool.failure = new Error('away')
+        const startedAt = net.clock.now()
+        const after = vi.fn(() => [Math.round(net.clock.now() - startedAt), [...warnings]])
+        await net.settle(node.registry.shutdown({ graceMs, after }), 100_000)
+        expect(after).toHaveReturnedWith([atMs, [expect.stringMatching(line)]])
+        expect(problems.at(-1)).toMatch(/^ROLLCALL_LAST_SEEN_LOST 2 rows/)
+      }),
+  )
+
+  test('writes rows during the drain, and after can give the last ones longer', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { node, pool, rows, enter, saved } = await setUp(net)
+      node.registry.register({ name: 'Chat', version: '1.0.0' })
+      const [tab] = ['ada', 'bob'].map((key) => enter(key))
+      await net.run(5_000)
+      const stopped = node.registry.shutdown({ after: saved })
+      tab!.close()
+      await net.run(1_000)
+      expect(rows.get('ada')!.online).toBe(false)
+      pool.failure = new Error('away')
+      net.clock.setTimer(() => (pool.failure = undefined), 30_000)
+      await net.settle(stopped, 60_000)
+      expect(rows.get('bob')!.online).toBe(false)
+    }))
 
   test('says what is lost if the pool was ended too early', async () => {
     const { seconds, problem } = await stopWith((pool) => (pool.ending = true))

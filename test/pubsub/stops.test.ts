@@ -24,7 +24,7 @@ it.each(['pubsub', 'node'])(
 )
 
 it.each([
-  ['the rest of graceMs', 0, 3_000],
+  ['the rest of graceMs, and 1 s more', 0, 4_000],
   ['1 s after a drain that has used graceMs', 3_000, 4_000],
 ])('a shutdown gives the messages for a slow member %s', (_, workMs, endMs) =>
   simulate({ seed: 1 }, async (net) => {

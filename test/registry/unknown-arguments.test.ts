@@ -156,6 +156,7 @@ const HANDLE = {
 const TRACKER = {
   attach: NONE,
   awaitAtClose: NONE,
+  closeBy: NONE,
   track: [({ tracker }) => tracker.track({} as never, 'topic', 'other', 1)],
   update: [({ tracker }) => tracker.update({} as never, 'topic', 'key', 1)],
   untrack: [({ tracker }) => tracker.untrack({} as never)],

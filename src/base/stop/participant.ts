@@ -28,10 +28,8 @@ export type Lost = Partial<Record<keyof typeof KINDS, number>>
 
 /** Something with work that a stop waits for, such as a server. Its methods are idempotent, and never fail. */
 export interface Participant {
-  /** It takes work until the others have finished, because they may need it. */
+  /** It takes work until the others have finished, because they may need it, but at most for half of `graceMs`. */
   readonly isLast?: boolean
-  /** For a last one: how long before the deadline it must stop taking work, so that this work can end. */
-  needsMs?(): number
   /** The drain has begun, but new work still comes. */
   begin?(): void
   /** Takes no new work, and resolves when it has none left. */

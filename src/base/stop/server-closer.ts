@@ -1,8 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Http2ServerResponse, Http2Session, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
-import { Server, type Socket } from 'node:net'
+import type { Http2ServerResponse, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
+import type { Server, Socket } from 'node:net'
 import { outsideRequests } from '../context.ts'
-import { clearInterval, performance, setImmediate, setInterval } from '../timers.ts'
+import type { Clock, Timer } from '../time/clock.ts'
+import { inBackground, systemClock } from '../time/system.ts'
 import type { Lost, Participant } from './participant.ts'
 
 /**
@@ -15,6 +16,8 @@ export const KEEP_ALIVE_MS = 75_000
 const SWEEP_MS = 50
 /** The first request of a younger connection may be on its way, ms. */
 const FIRST_BYTE_MS = 500
+/** A client of HTTP/2 that is silent for so long after the end of its session will not close its side, ms. */
+const LINGER_MS = 1_000
 /** Bun before 1.5 counts no bytes, so all connections would look unused. */
 const COUNTS_BYTES = !('bun' in process.versions)
 
@@ -28,9 +31,13 @@ interface Connection {
   idleAtBytes?: number
   /** When `sendMs` began to count for it. */
   sendingSince?: number
+  /** After the end of its HTTP/2 session: its `bytesRead`, and since when it has that value. */
+  heard?: { readonly bytes: number; readonly at: number }
 }
 
 interface CloserHooks {
+  /** Default: the system clock. */
+  readonly clock?: Clock
   readonly onClose?: () => void
   /** Saves a second listener on each response, where Node warns of the eleventh. */
   readonly onResponseClose?: (response: ServerResponse) => void
@@ -47,11 +54,14 @@ interface CloserHooks {
  * - Node takes a connection for idle as soon as `end()` was called, and drops what it has not sent yet.
  * - It also takes a new connection for idle, although its first request may be on its way.
  * - Node misses connections that become idle later, and those that never begin their TLS handshake.
+ * - After the end of an HTTP/2 session, Node waits for the client to close the connection.
  */
 export class ServerCloser implements Participant {
   readonly #server: AnyServer
   /** In other protocols, a silent client may be waiting for the server. */
   readonly #isHttp: boolean
+  readonly #isHttp2: boolean
+  readonly #clock: Clock
   /** With TLS, a connection is here twice: its second socket counts only the decrypted bytes. */
   readonly #connections = new Map<Socket, Connection>()
   readonly #sessions = new Set<ServerHttp2Session>()
@@ -59,21 +69,24 @@ export class ServerCloser implements Participant {
   readonly #hooks: CloserHooks
   readonly #closed: PromiseWithResolvers<void> = outsideRequests(() => Promise.withResolvers())
   #phase: 'open' | 'draining' | 'closing' | 'closed' = 'open'
-  #sweeper: ReturnType<typeof setInterval> | undefined
+  #sweeper: Timer | undefined
 
   /** The server must listen already. */
   constructor(server: Server, hooks: CloserHooks = {}) {
     this.#hooks = hooks
     this.#server = server
-    const isHttp1 = 'closeIdleConnections' in server
-    this.#isHttp = isHttp1 || 'updateSettings' in server
+    this.#clock = hooks.clock ?? systemClock
+    this.#isHttp2 = 'updateSettings' in server
+    this.#isHttp = this.#isHttp2 || 'closeIdleConnections' in server
     server
       .on('connection', this.#track)
       .on('secureConnection', this.#track)
       .on('session', this.#onSession)
+      .on('stream', this.#onStream)
       .on('close', this.#onClose)
-    // An HTTP/2 server that handles streams itself would change its behaviour if it got a listener for requests.
-    if (isHttp1) server.prependListener('request', this.#onRequest)
+    // The first listener for requests makes an HTTP/2 server take over all streams, also those that the program handles itself.
+    if (this.#isHttp2 ? server.listenerCount('request') > 0 : this.#isHttp)
+      server.prependListener('request', this.#onRequest)
     // With a listener for this event, a request with `Expect` does not cause `request`. Without one, Node answers by itself.
     if (server.listenerCount('checkContinue') > 0) server.prependListener('checkContinue', this.#onRequest)
   }
@@ -93,9 +106,9 @@ export class ServerCloser implements Participant {
     if (this.#phase === 'closing' || this.#phase === 'closed') return this.closed
     this.#phase = 'closing'
     if (this.#server.listening) this.#stopListening()
-    for (const session of this.#sessions) this.#closeIfIdle(session)
-    // After a stall, timers fire before Node has read what has arrived. An immediate runs after that.
-    if (this.#isHttp) this.#sweeper = setInterval(() => setImmediate(this.#sweep), SWEEP_MS).unref()
+    // This sends GOAWAY. The open streams go on.
+    for (const session of this.#sessions) session.close()
+    if (this.#isHttp) this.#planSweep()
     return this.closed
   }
 
@@ -123,23 +136,21 @@ export class ServerCloser implements Participant {
 
   /** Leaves the server as it is. */
   detach(): void {
-    clearInterval(this.#sweeper)
+    this.#sweeper?.cancel()
     this.#server
       .off('connection', this.#track)
       .off('secureConnection', this.#track)
       .off('session', this.#onSession)
+      .off('stream', this.#onStream)
       .off('close', this.#onClose)
       .off('request', this.#onRequest)
       .off('checkContinue', this.#onRequest)
-    for (const session of this.#sessions) session.off('stream', this.#onStream)
   }
 
   #stopListening(): void {
     const server = this.#server
     const { closeIdleConnections } = server
-    // The method of an HTTP/2 server sends GOAWAY to all its sessions, also to the busy ones.
-    if (this.#streams.size > 0) Server.prototype.close.call(server)
-    else if (closeIdleConnections === undefined || !this.#hasFalseIdle()) server.close()
+    if (closeIdleConnections === undefined || !this.#hasFalseIdle()) server.close()
     else {
       // `close` calls this method, and has no option to leave it out.
       server.closeIdleConnections = () => undefined
@@ -148,22 +159,38 @@ export class ServerCloser implements Participant {
     }
   }
 
+  #planSweep(): void {
+    // After a stall, timers fire before Node has read what has arrived. A timer of 0 ms runs after that.
+    const nextTurn = (): void => void (this.#sweeper = this.#clock.setTimer(this.#sweep, 0))
+    this.#sweeper = inBackground(this.#clock).setTimer(nextTurn, SWEEP_MS)
+  }
+
   readonly #sweep = (): void => {
+    this.#planSweep()
     if (!this.#hasFalseIdle()) this.#server.closeIdleConnections?.()
     // A response can take long to be sent. Until then, the loop below closes idle connections in place of Node.
     const standsIn = this.#responses().some(isBeingSent)
     for (const [socket, connection] of this.#connections) {
-      const isUnused = COUNTS_BYTES && socket.bytesRead === 0 && !isNew(connection)
+      const isUnused = COUNTS_BYTES && socket.bytesRead === 0 && !this.#isNew(connection)
       const isIdle = connection.responses.size === 0 && socket.bytesRead === connection.idleAtBytes
       // Node's method knows better, for example of a request that has arrived in part. So this only stands in for it.
-      if (isUnused || (standsIn && isIdle)) socket.destroy()
+      if (isUnused || (standsIn && isIdle) || this.#hasLingered(socket, connection)) socket.destroy()
     }
     const sendMs = this.#hooks.sendMs?.()
     if (sendMs !== undefined) this.#cutUnsent(sendMs)
   }
 
+  /** A client that still reads sends window updates. A closed socket would answer them with a reset, which drops unsent data. */
+  #hasLingered({ writableFinished, bytesRead }: Socket, connection: Connection): boolean {
+    if (!this.#isHttp2 || !writableFinished) return false
+    if (connection.heard?.bytes !== bytesRead) connection.heard = { bytes: bytesRead, at: this.#clock.now() }
+    return this.#clock.now() - connection.heard.at >= LINGER_MS
+  }
+
+  readonly #isNew = ({ openedAt }: Connection): boolean => this.#clock.now() - openedAt < FIRST_BYTE_MS
+
   #cutUnsent(ms: number): void {
-    const now = performance.now()
+    const now = this.#clock.now()
     let unread = 0
     for (const [socket, connection] of this.#connections) {
       if (socket.destroyed || ![...connection.responses].some(isBeingSent)) continue
@@ -178,7 +205,7 @@ export class ServerCloser implements Participant {
   #hasFalseIdle(): boolean {
     return (
       this.#responses().some(isBeingSent) ||
-      this.#connections.entries().some(([socket, connection]) => socket.bytesRead === 0 && isNew(connection))
+      this.#connections.entries().some(([socket, each]) => socket.bytesRead === 0 && this.#isNew(each))
     )
   }
 
@@ -189,7 +216,7 @@ export class ServerCloser implements Participant {
   readonly #track = (socket: Socket): Connection => {
     let connection = this.#connections.get(socket)
     if (connection === undefined) {
-      this.#connections.set(socket, (connection = { openedAt: performance.now(), responses: new Set() }))
+      this.#connections.set(socket, (connection = { openedAt: this.#clock.now(), responses: new Set() }))
       const { responses } = connection
       socket.on('close', () => {
         this.#connections.delete(socket)
@@ -217,24 +244,11 @@ export class ServerCloser implements Participant {
   }
 
   readonly #onSession = (session: ServerHttp2Session): void => {
-    session.on('stream', this.#onStream)
     if (this.#server.listening) keepWhileOpen(this.#sessions, session)
     else session.close()
   }
 
-  readonly #onStream = (stream: ServerHttp2Stream): void => {
-    const { session } = stream
-    keepWhileOpen(this.#streams, stream)
-    // Its client does not know of the stop, and might never let the session become idle.
-    if (this.#phase === 'closing') session?.close()
-    else stream.on('close', () => this.#phase === 'closing' && this.#closeIfIdle(session))
-  }
-
-  /** At GOAWAY, undici before 8.2 drops the accepted requests. So a session gets it only after its last stream. */
-  #closeIfIdle(session: Http2Session | undefined): void {
-    for (const stream of this.#streams) if (stream.session === session) return
-    session?.close()
-  }
+  readonly #onStream = (stream: ServerHttp2Stream): void => keepWhileOpen(this.#streams, stream)
 
   readonly #onClose = (): void => {
     this.#phase = 'closed'
@@ -244,13 +258,12 @@ export class ServerCloser implements Participant {
   }
 }
 
-const isNew = ({ openedAt }: Connection): boolean => performance.now() - openedAt < FIRST_BYTE_MS
-
 const isBeingSent = ({ writableEnded, writableFinished }: ServerResponse): boolean =>
   writableEnded && !writableFinished
 
+/** Node then writes `Connection: close`. After a `setHeader`, it would treat the argument of `writeHead` differently. */
 function askToClose(response: ServerResponse): void {
-  if (!response.headersSent) response.setHeader('Connection', 'close')
+  if (!response.headersSent) response.shouldKeepAlive = false
 }
 
 function keepWhileOpen<Item extends NodeJS.EventEmitter>(items: Set<Item>, item: Item): void {

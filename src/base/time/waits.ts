@@ -30,6 +30,10 @@ export async function waitAtMost(clock: Clock, ms: number, work: Promise<unknown
   timer.cancel()
 }
 
+/** Like `waitAtMost`, up to a time of `clock.now()`. With `Infinity`, it returns the work itself. */
+export const waitUntil = (clock: Clock, deadline: number, work: Promise<unknown>): Promise<unknown> =>
+  deadline === Infinity ? work : waitAtMost(clock, Math.max(0, deadline - clock.now()), work)
+
 /** Settles like the work, or rejects with the reason of the signal if that aborts first. */
 export const beforeAbort = <T>(work: Promise<T>, signal: AbortSignal): Promise<T> =>
   new Promise((resolve, reject) => {

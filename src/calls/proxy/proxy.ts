@@ -39,10 +39,8 @@ export interface ProxyEvents {
   request: [request: ProxiedRequest]
 }
 
-/** The default of a drain of the registry. */
+/** The default of `close`. */
 const GRACE_MS = 10_000
-/** The last requests of a drain may take so much longer than those before them. */
-const SPARE_FACTOR = 1.5
 /** Further requests of one connection make the proxy close it. Each would otherwise hold a connection to an instance. */
 const MAX_PIPELINED = 32
 
@@ -125,9 +123,6 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
   readonly #connections = new Map<Socket, Set<Forwarding>>()
   readonly #participant: Participant
   #table: RouteTable
-  #drainingSince = Infinity
-  /** The longest request that began in the drain, and has ended or is still waiting. Any other one is often a stream. */
-  #longestMs = 0
   #closing: Promise<void> | undefined
 
   /** @internal Use `serveProxy`. */
@@ -154,18 +149,16 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
     const ended = closer.closed.then(() => this.#context.caller.close())
     this.#participant = {
       isLast: true,
-      begin: () => void (this.#drainingSince = performance.now()),
-      needsMs: () => this.#needsMs(),
+      begin: () => closer.begin(),
       finish() {
         closer.begin()
         return closer.finish().then(() => ended)
       },
       cut: () => asProxied(closer.cut()),
     }
-    const removals = [
-      registry.lifecycle.drain.add(this.#participant),
-      registry.attach({ close: () => this.close() }),
-    ]
+    const { drain } = registry.lifecycle
+    const close = (): Promise<void> => this.close({ graceMs: Math.min(GRACE_MS, Math.ceil(drain.leftMs)) })
+    const removals = [drain.add(this.#participant), registry.attach({ close })]
     void ended.then(() => removals.forEach((remove) => remove()))
   }
 
@@ -191,17 +184,6 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
-  }
-
-  #needsMs(): number {
-    for (const running of this.#connections.values())
-      for (const forwarding of running) if (forwarding.isWaiting) this.#noteAge(forwarding)
-    return SPARE_FACTOR * this.#longestMs
-  }
-
-  #noteAge({ startedAt }: Forwarding): void {
-    if (startedAt >= this.#drainingSince)
-      this.#longestMs = Math.max(this.#longestMs, performance.now() - startedAt)
   }
 
   #accept(socket: Socket): void {
@@ -249,7 +231,6 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
     const { request, route, startedAt } = forwarding
     const { socket, method = '', url = '' } = request
     this.#connections.get(socket)?.delete(forwarding)
-    this.#noteAge(forwarding)
     if (this.listenerCount('request') === 0) return
     const ms = performance.now() - startedAt
     this.dispatch('request', {

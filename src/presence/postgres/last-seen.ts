@@ -48,8 +48,12 @@ export function lastSeenSchema(options: TableOptions = {}): string {
  * Keeps a table of who is online, and of when the others left. Call it on every server. Failures of the database go to the event
  * `problem` of the presence.
  *
- * A node that stops waits until all events are saved, for at most a minute. So end the pool in `after`. Returns a function that
- * waits in the same way, for use after `presence.close()`. Throws `ROLLCALL_INVALID_ARGUMENT` and `ROLLCALL_INVALID_OPTION`.
+ * A node that stops waits until all events are saved, so end the pool in `after`. A shutdown waits until 1.5 s after its
+ * `graceMs`, and `close` for a minute. Neither waits after an error that a retry cannot fix, such as a missing table. Both log the
+ * number of unsaved rows.
+ *
+ * Returns a function that waits for the rows, for at most a minute. Await it in `after` to give them longer, or after
+ * `presence.close()`. Throws `ROLLCALL_INVALID_ARGUMENT` and `ROLLCALL_INVALID_OPTION`.
  */
 export function recordLastSeen<Topics>(
   presence: Presence<Topics>,

@@ -73,6 +73,13 @@ export const codeOf = (error: unknown): string =>
 export const isAboutData = ({ cause }: RollcallError): boolean =>
   /^(?:21|22|23|44|54|P0)/.test(codeOf(cause)) || isOfPolicy(cause)
 
+/**
+ * Whether only a person can end this failure. These classes of codes mean a refused login, or a missing database, schema, table,
+ * column or grant. A client of `pg` that has ended cannot connect again, and its error has no code.
+ */
+export const isLasting = ({ cause }: RollcallError): boolean =>
+  /^(?:28|3D|3F|42)/.test(codeOf(cause)) || /is not queryable|after calling end/.test(toError(cause).message)
+
 /** A row policy has the same code as a missing grant. `routine` tells them apart in every language, but not every client has it. */
 function isOfPolicy(error: unknown): boolean {
   const { routine, message } = (error ?? {}) as { readonly routine?: unknown; readonly message?: unknown }

@@ -3,18 +3,20 @@ import type { Clock } from '../../base/time/clock.ts'
 import { inBackground } from '../../base/time/system.ts'
 import { sleep } from '../../base/time/waits.ts'
 import { printValue } from '../../base/validation.ts'
+import { warn } from '../../tracker/log/logger.ts'
 import { isUserTopic } from '../arguments.ts'
 import { idOf } from '../notes.ts'
 import type { Presence } from '../presence.ts'
 import { Marks } from './marks.ts'
 import { Rejections } from './rejections.ts'
-import { COMPARISON, isAboutData, isSameFailure, type Row, type Table } from './table.ts'
+import { COMPARISON, isAboutData, isLasting, isSameFailure, type Row, type Table } from './table.ts'
 import type { TopicFilter } from './topics.ts'
 
 const BATCH_SIZE = 1_000
 /** Time in which events collect for a batch, ms. */
 const COLLECT_MS = 100
 const RETRY_MS = 1_000
+/** How long the last rows are awaited outside of a shutdown, ms. */
 const STOP_TIMEOUT_MS = 60_000
 
 /**
@@ -43,7 +45,11 @@ export class Writer {
   /** The latest status of each user. */
   readonly #unsaved = new Map<string, Row>()
   #isWriting = false
-  /** The wait of the closing node. A later call of `saved` must not wait a second time. */
+  /** The last attempt failed in a way that no retry will change. The writer tries on, but nobody waits for it. */
+  #isStuck = false
+  /** The number of rows in the running statement. */
+  #sending = 0
+  /** The wait of a node that closes without a shutdown. A later call of `saved` must not wait a second minute. */
   #savedAtClose: Promise<void> | undefined
   #mustCompare = false
   #retries = 0
@@ -75,12 +81,20 @@ export class Writer {
     return this.#savedAtClose ?? this.#untilSaved()
   }
 
-  async #untilSaved(): Promise<void> {
-    for (let waitedMs = 0; this.#isWriting && waitedMs < STOP_TIMEOUT_MS; waitedMs += COLLECT_MS)
-      await sleep(this.#clock, COLLECT_MS)
-    if (!this.#isWriting && this.#unsaved.size === 0) return
-    const message = `some events of last seen are not saved: ${this.#failure?.message ?? 'the database has not answered'}`
-    this.#presence.reportProblem('', new RollcallError('ROLLCALL_LAST_SEEN_LOST', message))
+  #savedBeforeClose(deadline: number): Promise<void> {
+    return deadline === Infinity ? (this.#savedAtClose = this.#untilSaved()) : this.#untilSaved(deadline)
+  }
+
+  async #untilSaved(deadline = this.#clock.now() + STOP_TIMEOUT_MS): Promise<void> {
+    while (this.#isWriting && !this.#isStuck && this.#clock.now() < deadline)
+      await sleep(this.#clock, Math.min(COLLECT_MS, deadline - this.#clock.now()))
+    const count = this.#unsaved.size + this.#sending
+    if (count === 0) return
+    const rows = count === 1 ? '1 row of last seen is' : `${count} rows of last seen are`
+    const message = `${rows} not saved: ${this.#failure?.message ?? 'the database has not answered in time'}`
+    warn(this.#presence.tracker, message)
+    if (this.#presence.listenerCount('problem') > 0)
+      this.#presence.reportProblem('', new RollcallError('ROLLCALL_LAST_SEEN_LOST', message))
   }
 
   async #compareEvery(periodMs: number): Promise<void> {
@@ -104,7 +118,7 @@ export class Writer {
   async #write(): Promise<void> {
     if (this.#isWriting) return
     this.#isWriting = true
-    const release = this.#presence.tracker.awaitAtClose(() => (this.#savedAtClose = this.#untilSaved()))
+    const release = this.#presence.tracker.awaitAtClose((deadline) => this.#savedBeforeClose(deadline))
     await sleep(this.#clock, COLLECT_MS)
     while (!this.#table.isClosed) {
       // The mark comes first, so that whoever reads the rows of this cluster finds it too.
@@ -118,7 +132,9 @@ export class Writer {
         if (this.#failure === undefined || !isSameFailure(error, this.#failure))
           this.#presence.reportProblem('', error)
         this.#failure = error
+        this.#isStuck = isLasting(error)
         await sleep(this.#background, RETRY_MS)
+        this.#isStuck = false
       }
       this.#rejections.report()
     }
@@ -132,6 +148,7 @@ export class Writer {
       this.#unsaved.delete(id)
       if (batch.push(row) === BATCH_SIZE) break
     }
+    this.#sending = batch.length
     try {
       await this.#save(
         batch.filter((row) => !row.online || !this.#rejections.has(row)),
@@ -141,6 +158,8 @@ export class Writer {
     } catch (error) {
       for (const row of batch) this.#unsaved.getOrInsert(idOf(row), row)
       throw error
+    } finally {
+      this.#sending = 0
     }
   }
 

@@ -3,10 +3,9 @@ import { RollcallError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
 import { inBackground } from '../../base/time/system.ts'
-import { sleep } from '../../base/time/waits.ts'
+import { sleep, waitUntil } from '../../base/time/waits.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { RegistryLog } from '../observers/registry-log.ts'
-import { DRAIN_DEFAULTS } from '../registration/drain-options.ts'
 import type { Drain } from '../registration/drain.ts'
 import type { Registrations } from '../registration/registrations.ts'
 import { CleanUps, type CleanUp } from './clean-ups.ts'
@@ -25,8 +24,10 @@ import type { Dependents } from './dependents.ts'
  */
 export type LifecycleState = 'open' | 'draining' | 'closing' | 'cleaning' | 'ended'
 
-/** The last messages of a pubsub get the rest of `graceMs`, and at least this time. */
-const LAST_MESSAGES_MS = 1_000
+/** In a shutdown, `after` begins at the latest so long after `graceMs`. It is the time for leaving the cluster, ms. */
+const LEAVE_MS = 1_500
+/** How long a call waits at least for the `after` of the others, which may in turn wait for that call, ms. */
+export const PATIENCE_MS = 10_000
 
 export interface LifecycleParts {
   readonly tracker: Tracker
@@ -37,8 +38,8 @@ export interface LifecycleParts {
   readonly dependents: Dependents
   /** Leaves the cluster. Those who still wait for an instance get `reason`. */
   readonly leave: (reason: RollcallError) => Promise<void>
-  /** Returns the pubsubs of the node, if it has had any. `stop` gives up their messages. */
-  readonly pubsubs: () => { stop(): void } | undefined
+  /** Returns the pubsubs of the node, if it has had any. */
+  readonly pubsubs: () => object | undefined
   /** Drops the instances that the node last knew. */
   readonly forget: () => void
   /** Awaited when nothing is left that a further request to stop could join. */
@@ -54,11 +55,9 @@ export class Lifecycle {
   #isShutDown = false
   /** Each reason why calls outlast the node: the shutdown itself, and each call of `keepCalls`. */
   readonly #callHolds = new Set<{ cancel(): void }>()
-  /** How long a call waits for the `after` of the others, which may in turn wait for that call. */
-  #patienceMs: number = DRAIN_DEFAULTS.graceMs
+  #patienceMs = PATIENCE_MS
   readonly #left: PromiseWithResolvers<void> = outsideRequests(() => Promise.withResolvers())
   readonly #ended: PromiseWithResolvers<void> = outsideRequests(() => Promise.withResolvers())
-  readonly #gaveUp: PromiseWithResolvers<void> = outsideRequests(() => Promise.withResolvers())
 
   constructor(parts: LifecycleParts) {
     this.#parts = parts
@@ -85,7 +84,7 @@ export class Lifecycle {
     return !this.isClosed || (this.#state !== 'draining' && this.#callHolds.size > 0)
   }
 
-  /** The longest `graceMs` so far, and at least the default. */
+  /** The longest `graceMs` so far, and at least `PATIENCE_MS`. */
   get patienceMs(): number {
     return this.#patienceMs
   }
@@ -95,19 +94,15 @@ export class Lifecycle {
     return this.#ended.promise
   }
 
-  /** Resolves when a caller has given up its wait for `after`. */
-  get gaveUp(): Promise<void> {
-    return this.#gaveUp.promise
-  }
-
   /** Runs `after` when the registry has closed, however it closes. */
   addCleanUp(after: (() => unknown) | undefined, graceMs: number): CleanUp | undefined {
-    const { dependents, drain } = this.#parts
     this.#patienceMs = Math.max(this.#patienceMs, graceMs)
-    // `close` leaves the servers as they are, so requests may still be open.
-    return (
-      after && this.cleanUps.add(after, () => dependents.close().then(() => drain.untilAnswered(graceMs)))
-    )
+    const untilReady = async (): Promise<void> => {
+      await this.#closeDependents()
+      // `close` leaves the servers as they are, so requests may still be open.
+      if (!(await this.drain.untilAnswered(graceMs))) this.#parts.log.requestsAreLate()
+    }
+    return after && this.cleanUps.add(after, untilReady)
   }
 
   /** Begins the shutdown, unless a stop has begun. Give the drain its times first. */
@@ -127,16 +122,15 @@ export class Lifecycle {
    * close an app, whose hook in turn awaits this call.
    */
   async untilStopped(own?: CleanUp): Promise<void> {
-    const { clock, log, dependents } = this.#parts
+    const { clock, log } = this.#parts
     const mayWait = this.cleanUps.admitWait()
-    await (own?.finished ?? this.#left.promise.then(() => dependents.close()))
+    await (own?.finished ?? this.#left.promise.then(() => this.#closeDependents()))
     if (!mayWait) return
     await this.cleanUps.until('begun')
     const late: PromiseWithResolvers<void> = Promise.withResolvers()
     const giveUp = (): void => {
       log.cleanUpIsLate(this.#patienceMs)
       late.resolve()
-      this.#gaveUp.resolve()
     }
     const timer = this.cleanUps.areFinished ? undefined : setDeadline(clock, giveUp, this.#patienceMs)
     await Promise.race([late.promise, this.ended.then(() => this.cleanUps.until('finished'))])
@@ -162,14 +156,11 @@ export class Lifecycle {
     this.#isShutDown = true
     this.#callHolds.add(SHUTDOWN)
     const { clock, registrations, pubsubs } = this.#parts
-    const endAt = clock.now() + this.drain.shortest('graceMs')
     await registrations.drainAll()
     if (pubsubs() !== undefined) {
       // A socket emits `close` up to two turns after its server. Its listeners may still publish.
       await sleep(clock, 0)
       await sleep(clock, 0)
-      const cut = setDeadline(clock, () => pubsubs()?.stop(), Math.max(LAST_MESSAGES_MS, endAt - clock.now()))
-      void this.#left.promise.then(() => cut.cancel())
     }
     this.#leave(new RollcallError('ROLLCALL_CLOSED'))
   }
@@ -179,9 +170,10 @@ export class Lifecycle {
   }
 
   async #leaveAndCleanUp(reason: RollcallError): Promise<void> {
-    const { leave, forget, dependents, beforeEnd } = this.#parts
+    const { tracker, leave, forget, beforeEnd } = this.#parts
     this.#state = 'closing'
     this.drain.stopAccepting()
+    tracker.closeBy(this.drain.deadline + LEAVE_MS)
     await leave(reason)
     this.drain.end()
 
@@ -190,13 +182,17 @@ export class Lifecycle {
     if (this.cleanUps.areFinished) await beforeEnd()
     this.#left.resolve()
     this.cleanUps.release()
-    await dependents.close()
+    await this.#closeDependents()
     await this.cleanUps.until('finished')
     await beforeEnd()
 
     this.#state = 'ended'
     this.#release(SHUTDOWN)
     this.#ended.resolve()
+  }
+
+  #closeDependents(): Promise<unknown> {
+    return waitUntil(this.#parts.clock, this.drain.deadline + LEAVE_MS, this.#parts.dependents.close())
   }
 
   #endCalls(): void {

@@ -32,15 +32,15 @@ export class StopRequests {
     outsideRequests(() => {
       void lifecycle.drain.over.then(() => this.#watch?.stop())
       void lifecycle.ended.then(() => this.#end())
-      void lifecycle.gaveUp.then(
-        () => [...this.#listeners].some(({ isRequested }) => isRequested) || this.#finished.resolve(),
-      )
     })
   }
 
-  /** Resolves when the stop has finished, unless a signal then ends the process. Also when a call gives up its wait for that. */
+  /** Waits for the stop as a further call of `shutdown` does. If the stop ends in that time, a signal ends the process first. */
   get finished(): Promise<void> {
-    return this.#finished.promise
+    const lifecycle = this.#lifecycle
+    return lifecycle
+      .untilStopped()
+      .then(() => (lifecycle.state === 'ended' ? this.#finished.promise : undefined))
   }
 
   /** See `registry.shutdown`. */
@@ -93,18 +93,18 @@ export class StopRequests {
         this.#registrations.list().map(({ instance }) => endpointOf(instance.address)?.port),
       )
       if (cause !== 'message' && ports.size > 0 && isHandled(cause) && !lifecycle.isClosed)
-        this.#watch?.begin(cause, ports, Math.min(settleMs, graceMs))
+        this.#watch?.begin(cause, ports, Math.min(settleMs, graceMs / 2))
       this.#join(drain, cause === 'message')
     })
   }
 
-  /** A call without `settleMs` shares that of the running drain or of `startRegistry`, unless that would use up its `graceMs`. */
-  #timesOf(given: DrainOptions): DrainTimes {
-    const graceMs = given.graceMs ?? this.#defaults.graceMs ?? DRAIN_DEFAULTS.graceMs
-    const running = this.#lifecycle.drain.shortest('settleMs')
-    const { settleMs: inherited = Infinity } = this.#defaults
-    const otherwise = inherited < (given.graceMs ?? Infinity) ? inherited : DRAIN_DEFAULTS.settleMs
-    return { graceMs, settleMs: given.settleMs ?? (running < graceMs ? running : otherwise) }
+  /** A call without `settleMs` shares that of the running drain, or else that of `startRegistry`. */
+  #timesOf({ graceMs, settleMs }: DrainOptions): DrainTimes {
+    return {
+      graceMs: graceMs ?? this.#defaults.graceMs ?? DRAIN_DEFAULTS.graceMs,
+      settleMs:
+        settleMs ?? this.#lifecycle.drain.settleMs ?? this.#defaults.settleMs ?? DRAIN_DEFAULTS.settleMs,
+    }
   }
 
   /** @param isProvisional - the next call replaces its times. A program that handles the message of pm2 may have longer ones. */

@@ -1,4 +1,4 @@
-import { describeLost, type Lost } from '../../base/stop/participant.ts'
+import { describeLost, NO_AWAIT, type Lost } from '../../base/stop/participant.ts'
 import { isError } from '../../base/realms.ts'
 import { TokenBucket } from '../../base/token-bucket.ts'
 import type { RollcallError, RollcallErrorCode } from '../../base/errors.ts'
@@ -204,6 +204,12 @@ export class RegistryLog {
     const what = describeLost(lost)
     if (what !== undefined)
       this.#warnAnyway(`graceMs (${graceMs} ms) has passed, so the shutdown cuts ${what}`)
+  }
+
+  requestsAreLate(): void {
+    this.#warnAnyway(
+      `graceMs has passed, so "after" begins while requests or handlers still run. ${NO_AWAIT}`,
+    )
   }
 
   cleanUpIsLate(waitedMs: number): void {

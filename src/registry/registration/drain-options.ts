@@ -3,11 +3,11 @@ import { numberFault } from '../definition/validation.ts'
 
 /** How an instance, or a whole registry, ends without a lost call. */
 export interface DrainOptions {
-  /** Longest duration of the whole drain, ms. Time in which this process is blocked does not count. Default 10,000. */
+  /** Longest duration of the whole drain, ms. Only a shutdown counts time in which this process is blocked. Default 7,000. */
   readonly graceMs?: number | undefined
   /**
-   * Time for other nodes to learn of the drain, ms. Then `until` is called. The time starts again when this process was
-   * blocked meanwhile. Default 1,000, and at most `graceMs`.
+   * Time for other nodes to learn of the drain, ms. Then `until` is called. If this process is blocked when the time
+   * ends, it is doubled. Settling takes at most half of `graceMs`. Default 1,000.
    */
   readonly settleMs?: number | undefined
   /**
@@ -17,8 +17,11 @@ export interface DrainOptions {
   readonly until?: ((signal: AbortSignal) => unknown) | undefined
 }
 
-/** A neighbour learns of a change within 25 ms, a busy one within about 100 ms; `settleMs` leaves room for slower nodes. */
-export const DRAIN_DEFAULTS = { graceMs: 10_000, settleMs: 1_000 } as const
+/**
+ * Docker kills 10 s after its signal. `graceMs` leaves 1.5 s of that for leaving the cluster, and the rest for `after`.
+ * A neighbour learns of a change within 25 ms, a busy one within about 100 ms; `settleMs` leaves room for slower nodes.
+ */
+export const DRAIN_DEFAULTS = { graceMs: 7_000, settleMs: 1_000 } as const
 
 export const DRAIN_FIELDS = ['graceMs', 'settleMs', 'until'] as const
 

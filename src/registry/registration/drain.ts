@@ -22,28 +22,26 @@ export interface DrainReports {
 
 /** Lateness of a timer that is normal, ms. */
 const SLACK_MS = 50
-/** The last participants get at least this share of `graceMs` to finish, and at most half. */
-const LAST_SHARE = 0.1
 
 /**
  * Waits for the work of its participants, with one deadline for all. After `begin`, it passes these phases:
  *
  * - `settling`: other nodes learn of the drain, and new work is still accepted, until the shortest `settleMs` has passed.
- * - `working`: the participants finish, except the last ones.
- * - `last`: those finish too.
+ * - `working`: the participants finish. The last ones begin with that after the others, or at half of `graceMs`.
  * - `over`: all have finished, or the shortest `graceMs` has passed and what was left is cut.
  */
 export class Drain {
   readonly #clock: Clock
   readonly #reports: DrainReports
-  #phase: 'open' | 'settling' | 'working' | 'last' | 'over' = 'open'
+  #phase: 'open' | 'settling' | 'working' | 'over' = 'open'
   readonly #participants = new Map<Participant, 'waiting' | 'finishing' | 'finished'>()
   readonly #untils = new Map<Until, Participant>()
-  /** The times of each caller, and what cancels their timers. */
-  readonly #limits = new Map<DrainTimes, () => void>()
+  /** The times of each caller, and when its `graceMs` ends. */
+  readonly #limits = new Map<DrainTimes, number>()
   /** A service has no server, so only an `until` can tell when its calls have ended. Otherwise the drain takes all of `graceMs`. */
   #hasUnseenCalls = false
   #hasUntilForCalls = false
+  #isLastDue = false
   #hasExpired = false
   readonly #stopping = new AbortController()
   /** Its signal goes to each `until`. */
@@ -67,9 +65,18 @@ export class Drain {
     return this.#over.promise
   }
 
+  /** When the first `graceMs` ends, by `clock.now()`. It is `Infinity` without a call of `limit`. */
+  get deadline(): number {
+    return Math.min(...this.#limits.values())
+  }
+
+  get leftMs(): number {
+    return Math.max(0, this.deadline - this.#clock.now())
+  }
+
   /** The shortest value of all callers. */
-  shortest(time: keyof DrainTimes): number {
-    return Math.min(...[...this.#limits.keys()].map((times) => times[time]))
+  get settleMs(): number | undefined {
+    return this.#limits.size > 0 ? Math.min(...this.#limits.keys().map((each) => each.settleMs)) : undefined
   }
 
   /** One that comes late joins the present phase. Returns a function that removes it. */
@@ -110,31 +117,32 @@ export class Drain {
     this.add(participant)
   }
 
-  /** Both times count from now, and matter only if they end before those of other callers. Returns a function that takes them back. */
-  limit(times: DrainTimes): () => void {
-    if (this.#phase === 'over') return () => undefined
-    const { graceMs, settleMs } = times
-    const settling = new AbortController()
-    const planLastCall = (): void => {
-      const needs = [...this.#participants.keys()].map((each) => each.needsMs?.() ?? 0)
-      const inMs = Math.max(0, graceMs / 2 - Math.max(graceMs * LAST_SHARE, ...needs))
-      timers.push(setDeadline(this.#clock, () => this.#finishWhere(({ isLast }) => isLast), inMs))
-    }
+  /**
+   * Both times count from now, and matter only if they end before those of other callers. Returns a function that takes them back.
+   *
+   * @param skipsStalls - time in which this process is blocked does not count. A shutdown must count it, as its supervisor does.
+   */
+  limit(times: DrainTimes, skipsStalls = false): () => void {
+    if (this.#bound.signal.aborted) return () => undefined
+    const dropped = new AbortController()
+    const signal = AbortSignal.any([dropped.signal, this.#bound.signal])
+    const expire = (): void => this.#expire(times.graceMs)
     const timers = [
-      setDeadline(this.#clock, () => this.#expire(graceMs), graceMs),
-      setDeadline(this.#clock, planLastCall, graceMs / 2),
+      skipsStalls
+        ? setDeadline(this.#clock, expire, times.graceMs)
+        : this.#clock.setTimer(expire, times.graceMs),
+      this.#clock.setTimer(() => this.#callLast(), times.graceMs / 2),
     ]
-    settle(this.#clock, Math.min(settleMs, graceMs), settling.signal).then(
+    signal.addEventListener('abort', () => timers.forEach((timer) => timer.cancel()), { once: true })
+    settle(this.#clock, times, signal).then(
       () => this.#settled(),
       () => undefined,
     )
-    const cancel = (): void => {
+    this.#limits.set(times, this.#clock.now() + times.graceMs)
+    return () => {
       this.#limits.delete(times)
-      settling.abort()
-      for (const timer of timers) timer.cancel()
+      dropped.abort()
     }
-    this.#limits.set(times, cancel)
-    return cancel
   }
 
   /** Call `limit` first. */
@@ -144,10 +152,9 @@ export class Drain {
     for (const participant of this.#participants.keys()) participant.begin?.()
   }
 
-  /** For a process without services, which nobody calls. It does nothing while the process still has a server. */
+  /** For a process without services, which nobody calls. It does nothing while the process has a server or a proxy. */
   skipSettling(): void {
-    const first = [...this.#participants.keys()].filter(({ isLast }) => isLast !== true)
-    if (first.length > this.#untils.size) return
+    if (this.#participants.size > this.#untils.size) return
     this.stopAccepting()
     // Another listener of the same signal may still add an `until`.
     queueMicrotask(() => this.#untils.size === 0 && this.#settled())
@@ -158,21 +165,22 @@ export class Drain {
     this.#stopping.abort()
   }
 
-  /** Ends it at once. Servers that still accept stay as they are. The last participants keep their deadline. Idempotent. */
+  /** Ends it at once. Servers that still accept stay as they are, and so do the last participants. Idempotent. */
   end(): void {
     if (this.#phase === 'over') return
-    this.#phase = 'over'
-    this.#advance()
     for (const [participant, state] of this.#participants)
-      if (state === 'finishing' && participant.isLast !== true && !this.#hasExpired) participant.cut()
-    this.#bound.abort()
-    this.#over.resolve()
+      if (state === 'finishing' && participant.isLast !== true) participant.cut()
+    this.#conclude()
   }
 
-  /** For after `end`: waits for the requests that are still open, unless they have had their `graceMs` already. */
-  async untilAnswered(graceMs: number): Promise<void> {
+  /** For after `end`: waits for the requests that are still open, within the deadline. Returns false if that time was too short. */
+  async untilAnswered(graceMs: number): Promise<boolean> {
     const open = [...this.#participants.keys()].flatMap((each) => each.whenAnswered?.() ?? [])
-    if (open.length > 0 && !this.#hasExpired) await waitAtMost(this.#clock, graceMs, Promise.all(open))
+    if (open.length === 0 || this.#hasExpired) return true
+    let areAnswered = false
+    const answered = Promise.all(open).then(() => (areAnswered = true))
+    await waitAtMost(this.#clock, Math.min(graceMs, this.leftMs), answered)
+    return areAnswered
   }
 
   #settled(): void {
@@ -183,35 +191,29 @@ export class Drain {
     this.#advance()
   }
 
+  #callLast(): void {
+    this.#isLastDue = true
+    this.#advance()
+  }
+
   #advance(): void {
-    if (this.#phase === 'over' && this.#unfinished().length === 0) this.#cancelLimits()
-    if (this.#phase !== 'working' && this.#phase !== 'last') return
-    this.#finishWhere(({ isLast }) => isLast !== true || this.#phase === 'last')
+    if (this.#phase !== 'working') return
+    this.#finishWhere(({ isLast }) => isLast !== true || this.#isLastDue)
     const open = this.#unfinished()
     if (open.some(({ isLast }) => isLast !== true)) return
     if (this.#hasUnseenCalls && !this.#hasUntilForCalls) return
-    this.#phase = 'last'
     if (open.length === 0) this.end()
-    else this.#finishWhere(() => true)
+    else if (!this.#isLastDue) this.#callLast()
   }
-
-  #cancelLimits(): void {
-    for (const cancel of this.#limits.values()) cancel()
-  }
-
-  /** After `end`, the deadline applies only to the last participants. */
-  readonly #hasDeadline = ({ isLast }: Participant): boolean => this.#phase !== 'over' || isLast === true
 
   #unfinished(): Participant[] {
-    return [...this.#participants.keys()].filter(
-      (each) => this.#participants.get(each) !== 'finished' && this.#hasDeadline(each),
-    )
+    return [...this.#participants.keys()].filter((each) => this.#participants.get(each) !== 'finished')
   }
 
-  #finishWhere(isDue: (participant: Participant) => boolean | undefined): void {
+  #finishWhere(isDue: (participant: Participant) => boolean): void {
     // Each `until` comes first, because it may close a server, which fails if that is closed already.
     for (const participant of [...this.#untils.values(), ...this.#participants.keys()]) {
-      if (this.#participants.get(participant) !== 'waiting' || isDue(participant) !== true) continue
+      if (this.#participants.get(participant) !== 'waiting' || !isDue(participant)) continue
       this.#participants.set(participant, 'finishing')
       void participant.finish().then(() => {
         if (this.#participants.has(participant)) this.#participants.set(participant, 'finished')
@@ -222,13 +224,18 @@ export class Drain {
 
   #expire(graceMs: number): void {
     this.#hasExpired = true
-    this.#cancelLimits()
     if (this.#phase === 'settling') this.#bound.abort()
     this.stopAccepting()
-    this.#finishWhere(this.#hasDeadline)
+    this.#finishWhere(() => true)
     const lost = this.#unfinished().map((each) => each.cut())
     this.#reports.drainCut(graceMs, lost)
-    this.end()
+    this.#conclude()
+  }
+
+  #conclude(): void {
+    this.#phase = 'over'
+    this.#bound.abort()
+    this.#over.resolve()
   }
 }
 
@@ -243,7 +250,7 @@ export async function untilDrained(
   const drain = new Drain(clock, { drainFailed: (error) => errors.push(error), drainCut: () => undefined })
   const end = (): void => drain.end()
   ended.addEventListener('abort', end)
-  drain.limit({ graceMs, settleMs })
+  drain.limit({ graceMs, settleMs }, true)
   drain.begin(true)
   if (until !== undefined) drain.addUntil(until, true)
   await drain.over
@@ -252,13 +259,13 @@ export async function untilDrained(
 }
 
 /** Waits until calls that were sent before other nodes knew of the drain have been read. Rejects when the signal aborts. */
-async function settle(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
-  let lateMs = Infinity
-  while (lateMs > SLACK_MS) {
-    const dueAt = clock.now() + ms
-    await sleep(clock, ms, signal)
-    lateMs = clock.now() - dueAt
-  }
+async function settle(clock: Clock, { graceMs, settleMs }: DrainTimes, signal: AbortSignal): Promise<void> {
+  const [usualMs, longestMs] = [Math.min(settleMs, graceMs / 2), Math.min(2 * settleMs, graceMs / 2)]
+  const beganAt = clock.now()
+  await sleep(clock, usualMs, signal)
+  const tookMs = clock.now() - beganAt
+  // A process that was blocked may have announced the drain late.
+  if (tookMs > usualMs + SLACK_MS && tookMs < longestMs) await sleep(clock, longestMs - tookMs, signal)
   // In a turn of the event loop, timers run before sockets are read: wait one more turn for them.
   await sleep(clock, 0, signal)
 }

@@ -309,12 +309,12 @@ describe('drain', () => {
     })
   })
 
-  test('takes ten seconds by default, but never longer than the lease', async () => {
+  test('takes seven seconds by default, but never longer than the lease', async () => {
     await withToken(async (fixture) => {
       const { send, registry, net } = fixture
       await put(send, { ...MAIL, leaseMs: 60_000 })
       expect((await drain(send)).status).toBe(202)
-      await net.run(9_999)
+      await net.run(6_999)
       expect(registry.services()).toHaveLength(1)
       await net.run(2)
       expect(registry.services()).toEqual([])

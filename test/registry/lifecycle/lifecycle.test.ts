@@ -1,6 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createRegistry, type Instance } from '../../../src/index.ts'
 import { cluster, MemoryNetwork, memoryTransport, SimulatedNetwork } from '../../../src/testing/index.ts'
+import { localNodeOf } from '../../../src/tracker/local-node.ts'
 import { CountedClock } from '../../support/counted-clock.ts'
 import { keptLog } from '../../support/kept-log.ts'
 
@@ -34,7 +35,20 @@ async function start({ offers = true } = {}) {
   const timeOf = (promise: Promise<unknown>) => net.settle(promise.then(now), 200_000)
   const raise = () => process.emit('SIGHUP', 'SIGHUP')
   const canCall = () => [registry.lifecycle.allowsCalls, registry.lookup('Stock').ok]
-  return { net, registry, other: other!.registry, warnings, kill, now, sleep, timeOf, raise, canCall }
+  return {
+    net,
+    own: own!,
+    peer: other!,
+    registry,
+    other: other!.registry,
+    warnings,
+    kill,
+    now,
+    sleep,
+    timeOf,
+    raise,
+    canCall,
+  }
 }
 
 describe('S1: calls and lookups', () => {
@@ -128,17 +142,18 @@ describe('S2: stopping', () => {
   test('an until that gets no time is called, but not blamed', async () => {
     const { registry, warnings, timeOf } = await start()
     const until = vi.fn(({ aborted }: AbortSignal) => aborted)
-    expect(await timeOf(registry.shutdown({ graceMs: 500, until }))).toBe(500)
+    expect(await timeOf(registry.shutdown({ graceMs: 0, until }))).toBe(0)
     expect([until.mock.results, warnings]).toEqual([[{ type: 'return', value: true }], []])
   })
 })
 
 describe('shutdowns that overlap', () => {
   test.each([
-    [{ settleMs: 5_000 }, {}, 5_000],
+    [{ settleMs: 3_000 }, {}, 3_000],
+    [{ settleMs: 5_000 }, {}, 3_500],
     [{ settleMs: 5_000 }, { settleMs: 300 }, 500],
     [{ settleMs: 300 }, { settleMs: 5_000 }, 300],
-    [{ settleMs: 5_000 }, { graceMs: 5_000 }, 1_200],
+    [{ settleMs: 5_000 }, { graceMs: 5_000 }, 2_700],
   ])('%j, and %j after 200 ms, call each until at %i ms', async (first, second, atMs) => {
     const { net, registry, now, timeOf } = await start()
     const untils = [vi.fn(now), vi.fn(now)] as const
@@ -151,7 +166,7 @@ describe('shutdowns that overlap', () => {
   })
 
   test.each([
-    [30_000, undefined, 12_000],
+    [30_000, undefined, 9_000],
     [30_000, 1_000, 3_000],
     [4_000, 30_000, 4_000],
   ])('graceMs %i, and %s after 2 s, end at %i ms', async (first, second, atMs) => {
@@ -189,15 +204,15 @@ describe('shutdowns that overlap', () => {
   })
 
   test.each([
-    ['before', false, 7_000],
-    ['after', false, 7_000],
-    ['before', true, 10_000],
-    ['after', true, 10_000],
+    ['before', false, 5_000],
+    ['after', false, 5_000],
+    ['before', true, 7_000],
+    ['after', true, 7_000],
   ])(
     'run the until of a call that began to wait for its signal %s, but ignore its times. Offers: %s',
     async (when, offers, atMs) => {
       const { registry, sleep, timeOf } = await start({ offers })
-      const listen = () => registry.shutdown({ signals: SIGNALS, graceMs: 1, until: () => sleep(6_000) })
+      const listen = () => registry.shutdown({ signals: SIGNALS, graceMs: 1, until: () => sleep(4_000) })
       if (when === 'before') void listen()
       const stopped = registry.shutdown()
       if (when === 'after') void listen()
@@ -250,9 +265,20 @@ describe('S3: after', () => {
   ])('of another call with graceMs %s is awaited for %i ms', async (graceMs, atMs) => {
     const { registry, sleep, timeOf, warnings } = await start({ offers: false })
     const first = registry.shutdown({ graceMs, after: () => sleep(60_000) })
-    expect(await timeOf(Promise.all([registry.shutdown(), registry.stopRequests.finished]))).toBe(atMs)
+    expect(await timeOf(registry.shutdown())).toBe(atMs)
     expect(await timeOf(first)).toBe(60_000)
     expect(warnings).toEqual([expect.stringContaining(`has not finished within ${atMs / 1_000} s`)])
+  })
+
+  test('may await a serve that waits for the stop, also after a signal', async () => {
+    const { registry, timeOf, raise, warnings, kill, net } = await start({ offers: false })
+    const waiting = Promise.withResolvers()
+    const stopped = registry.shutdown({ signals: SIGNALS, after: () => waiting.promise })
+    raise()
+    waiting.resolve(registry.stopRequests.finished)
+    expect(await timeOf(stopped)).toBe(10_000)
+    await net.settle(registry.stopRequests.finished)
+    expect([warnings, kill.mock.calls.length]).toEqual([[expect.stringContaining('within 10 s')], 1])
   })
 
   test('does not wait for itself if it calls shutdown', async () => {
@@ -364,12 +390,11 @@ describe('S3: after', () => {
 })
 
 describe('a participant that is last', () => {
-  async function withLast(workMs: number, offers: boolean, needsMs = 0) {
+  async function withLast(workMs: number, offers: boolean) {
     const started = await start({ offers })
     const finish = vi.fn(started.now)
     started.registry.lifecycle.drain.add({
       isLast: true,
-      needsMs: () => needsMs,
       finish: () => (finish(), started.sleep(workMs)),
       cut: () => ({ proxied: 2 }),
     })
@@ -378,28 +403,41 @@ describe('a participant that is last', () => {
 
   test('finishes after the others, and has the same deadline', async () => {
     const { registry, sleep, timeOf, finish, warnings } = await withLast(60_000, false)
-    expect(await timeOf(registry.shutdown({ until: () => sleep(3_000) }))).toBe(10_000)
-    expect(finish.mock.results).toEqual([{ type: 'return', value: 4_000 }])
+    expect(await timeOf(registry.shutdown({ until: () => sleep(2_000) }))).toBe(7_000)
+    expect(finish.mock.results).toEqual([{ type: 'return', value: 3_000 }])
     expect(warnings).toEqual([expect.stringContaining('cuts 2 requests through the proxy')])
   })
 
-  test('keeps that deadline if close() ends the drain', async () => {
-    const { net, registry, warnings } = await withLast(60_000, true)
-    void registry.shutdown({ graceMs: 3_000 })
-    await net.run(2_000)
-    await net.settle(registry.close())
-    await net.until('the log says what was cut', 1_000, () => warnings.length > 0)
-    expect(warnings).toEqual([expect.stringMatching(/3000 ms.* cuts 2 requests through the proxy/)])
+  test('stops accepting at half of graceMs, if the drain takes longer', async () => {
+    const { registry, timeOf, finish, warnings } = await withLast(800, true)
+    expect(await timeOf(registry.shutdown())).toBe(7_000)
+    expect([finish.mock.results, warnings]).toEqual([[{ type: 'return', value: 3_500 }], []])
+  })
+})
+
+describe('with the defaults, after begins within 9 s', () => {
+  const never = new Promise<void>(() => undefined)
+
+  test('although nothing that the stop waits for ever ends', async () => {
+    const { registry, own, peer, now, timeOf } = await start()
+    const finish = vi.fn(now)
+    localNodeOf(own.tracker).closeHooks.add(() => ({ work: never, finish }))
+    registry.attach({ close: () => never })
+    peer.stall(60_000)
+    const after = vi.fn(now)
+    expect(await timeOf(registry.shutdown({ until: () => never, after }))).toBe(8_500)
+    expect(finish).toHaveReturnedWith(8_000)
+    expect(after).toHaveReturnedWith(8_500)
   })
 
-  test.each([
-    [0, 9_000],
-    [3_000, 7_000],
-    [60_000, 5_000],
-  ])('and needs %i ms stops accepting at %i ms, if the drain takes all of graceMs', async (needsMs, atMs) => {
-    const { registry, timeOf, finish, warnings } = await withLast(800, true, needsMs)
-    expect(await timeOf(registry.shutdown())).toBe(10_000)
-    expect([finish.mock.results, warnings]).toEqual([[{ type: 'return', value: atMs }], []])
+  test('in a process that is blocked most of the time, whose worker is told to stop', async () => {
+    const { registry, own, now, sleep, timeOf } = await start()
+    const [onAbort, after] = [vi.fn(now), vi.fn(now)]
+    registry.stopping.addEventListener('abort', onAbort)
+    for (let atMs = 0; atMs < 9_000; atMs += 401) void sleep(atMs).then(() => own.stall(400))
+    await timeOf(registry.shutdown({ until: () => never, after }))
+    expect(onAbort.mock.results[0]!.value).toBeLessThanOrEqual(2_400)
+    expect(after.mock.results[0]!.value).toBeLessThan(9_000)
   })
 })
 

@@ -51,10 +51,10 @@ describe('a drain', () => {
     expect(clock.timers).toBe(0)
   })
 
-  test('calls `until` even if graceMs is over before settleMs, because it may close a server', async () => {
+  test('calls `until` even if graceMs leaves no time, because it may close a server', async () => {
     const aborted: boolean[] = []
     const { clock, state } = draining({
-      graceMs: 500,
+      graceMs: 0,
       until: (signal) => void aborted.push(signal.aborted),
     })
     await clock.advance(500)
@@ -85,20 +85,25 @@ describe('a drain', () => {
     expect(clock.timers).toBe(0)
   })
 
-  test('starts settleMs again if the process was blocked, because calls may have arrived meanwhile', async () => {
-    const clock = new VirtualClock()
-    const node = clock.node()
-    const calledAt: number[] = []
-    const options = { graceMs: 10_000, settleMs: 100, until: () => void calledAt.push(clock.now()) }
-    const done = untilDrained(node, options, new AbortController().signal)
-    await clock.advance(90)
-    node.stall(300)
-    await clock.advance(300)
-    expect(calledAt).toEqual([])
-    await clock.advance(100)
-    await done
-    expect(calledAt).toEqual([490])
-  })
+  test.each([
+    [10_000, 40, 130],
+    [10_000, 70, 200],
+    [10_000, 300, 390],
+    [360, 70, 180],
+  ])(
+    'with graceMs %i, settles for 100 ms, and longer if the process is blocked for %i ms at their end',
+    async (graceMs, stallMs, atMs) => {
+      const clock = new VirtualClock()
+      const node = clock.node()
+      const calledAt: number[] = []
+      const options = { graceMs, settleMs: 100, until: () => void calledAt.push(clock.now()) }
+      void untilDrained(node, options, new AbortController().signal)
+      await clock.advance(90)
+      node.stall(stallMs)
+      await clock.advance(1_000)
+      expect(calledAt).toEqual([atMs])
+    },
+  )
 
   test('ends after graceMs even if `until` has not ended, and aborts the signal of `until`', async () => {
     let untilSignal: AbortSignal | undefined
@@ -117,11 +122,11 @@ describe('a drain', () => {
     expect([state.endedAt, untilSignal?.aborted]).toEqual([startedAt + 500, true])
   })
 
-  test('never takes longer than graceMs, even if settleMs is longer', async () => {
+  test('settles for at most half of graceMs, even if settleMs is longer', async () => {
     const { clock, state } = draining({ graceMs: 50, settleMs: 100, until: () => undefined })
     const startedAt = clock.now()
     await clock.advance(50)
-    expect(state.endedAt).toBe(startedAt + 50)
+    expect(state.endedAt).toBe(startedAt + 25)
   })
 
   test.each([

@@ -71,27 +71,24 @@ test('the deadline cuts each unfinished participant once, and reports only those
   await clock.advance(60_000)
   expect(events.slice(2)).toEqual(['cut slow at 10000', 'over at 10000'])
   expect(drainCut.mock.calls).toEqual([[10_000, [{ requests: 1 }]]])
-  await drain.untilAnswered(10_000)
+  expect(await drain.untilAnswered(10_000)).toBe(true)
 })
 
-const PROXY_ENDS = ['finish proxy at 9000', 'cut proxy at 10000']
-
 test.each([
-  [500, ['over at 500', ...PROXY_ENDS]],
-  [2_000, ['finish quick at 1000', 'finish slow at 1000', 'cut slow at 2000', 'over at 2000', ...PROXY_ENDS]],
+  [500, ['over at 500']],
+  [2_000, ['finish quick at 1000', 'finish slow at 1000', 'cut slow at 2000', 'over at 2000']],
   [
     9_500,
     [
       'finish quick at 1000',
       'finish slow at 1000',
-      'finish proxy at 9000',
+      'finish proxy at 5000',
       'cut slow at 9500',
       'over at 9500',
-      'cut proxy at 10000',
     ],
   ],
 ])(
-  'an end at %i ms cuts only the servers that have stopped accepting, and a proxy keeps its deadline',
+  'an end at %i ms cuts only the servers that have stopped accepting, and no proxy',
   async (atMs, expected) => {
     const { clock, drain, events, add, begin } = setUp()
     add('quick', 100)
@@ -108,33 +105,44 @@ test.each([
 )
 
 test.each([
-  [3_000, 3_000],
-  [60_000, 5_000],
-])('after an end without a drain, a request of %i ms is awaited for %i ms', async (requestMs, atMs) => {
+  [3_000, 'true at 3000'],
+  [60_000, 'false at 5000'],
+])('after an end without a drain, a request of %i ms is awaited: %s', async (requestMs, result) => {
   const { clock, drain, events, note, sleep, add } = setUp()
   add('server', 0, { whenAnswered: () => sleep(requestMs) })
   add('proxy', 0, { isLast: true })
   drain.end()
-  void drain.untilAnswered(5_000).then(() => note('answered'))
+  void drain.untilAnswered(5_000).then((areAnswered) => note(String(areAnswered)))
   await clock.advance(60_000)
-  expect(events).toEqual(['over at 0', `answered at ${atMs}`])
+  expect(events).toEqual(['over at 0', result])
+})
+
+test('after an end in a drain, a request is awaited only until the deadline', async () => {
+  const { clock, drain, events, note, sleep, add, begin } = setUp()
+  add('server', 0, { whenAnswered: () => sleep(60_000) })
+  begin()
+  await clock.advance(500)
+  drain.end()
+  void drain.untilAnswered(30_000).then((areAnswered) => note(String(areAnswered)))
+  await clock.advance(60_000)
+  expect(events).toEqual(['over at 500', 'false at 10000'])
 })
 
 test.each([
-  ['a server', {}, 1_000],
-  ['a proxy', { isLast: true }, 0],
-])('a process without services settles only if it has a server: %s', async (_, more, atMs) => {
+  ['a server', {}],
+  ['a proxy', { isLast: true }],
+])('a process without services settles if it has %s', async (_, more) => {
   const { clock, drain, events, add, begin } = setUp()
   add('it', 0, more)
   begin()
   drain.skipSettling()
   await clock.advance(60_000)
-  expect(events[0]).toBe(`finish it at ${atMs}`)
+  expect(events[0]).toBe('finish it at 1000')
 })
 
 test('a deadline within settleMs aborts stopping too', async () => {
   const { clock, drain, begin } = setUp()
-  begin({ graceMs: 500, settleMs: 1_000 })
+  begin({ graceMs: 0, settleMs: 1_000 })
   await clock.advance(600)
   expect(drain.stopping.aborted).toBe(true)
 })

@@ -289,6 +289,24 @@ describe('a handler of serve', () => {
     for (const path of ['/', '/async']) await text(await ask(port, path))
     expect(counts).toEqual([1, 1])
   })
+  test.each(['before', 'after'])(
+    'that awaits close() %s its response goes on after graceMs and after, and the log says why',
+    async (when) => {
+      const [after, seen] = [vi.fn(), Promise.withResolvers<number>()]
+      const { registry, port, warnings } = await offer(async (_, response) => {
+        if (when === 'after') response.end()
+        await registry.close()
+        seen.resolve(after.mock.calls.length)
+        response.end()
+      })
+      void registry.shutdown({ graceMs: 300, signals: ['SIGUSR2'], after })
+      await text(await ask(port))
+      expect(await seen.promise).toBe(1)
+      expect(warnings).toEqual([
+        expect.stringMatching(/"after" begins .*must not await shutdown\(\), close\(\)/),
+      ])
+    },
+  )
 })
 
 test('until may close a server that the stop closes too', async () => {
@@ -332,21 +350,25 @@ describe('a proxy', () => {
     expect(warnings).toEqual([])
   })
 
-  test('goes on accepting after half of graceMs, although an old stream has just ended', async () => {
-    const { registry, port } = await proxyTo(({ url }, response) =>
-      url === '/stream' ? response.write('a') && streams.push(response) : response.end('paid'),
-    )
-    const streams: http.ServerResponse[] = []
-    const stream = text(await ask(port, '/stream'))
-    // Its age is the subject.
-    await sleep(1_500)
-    const until = vi.fn(async () => {
-      streams[0]!.end()
-      await Promise.all([stream, sleep(2_200)])
-      return text(await ask(port))
-    })
-    await registry.shutdown({ settleMs: 0, graceMs: 4_000, until })
-    expect(until).toHaveResolvedWith('paid')
+  test('accepts for settleMs, and asks its clients to close', async () => {
+    const { registry, port } = await proxyTo((_, response) => response.end('paid'))
+    void registry.shutdown({ ...QUICK, settleMs: 60_000 })
+    await new Promise(setImmediate)
+    const response = await ask(port)
+    expect([await text(response), response.headers.connection]).toEqual(['paid', 'close'])
+    expect(registry.stopping.aborted).toBe(false)
+  })
+
+  test('keeps the deadline of a shutdown that close() ends', async () => {
+    const { registry, port, warnings } = await proxyTo((_, response) => response.write('a'))
+    const cut = text(await ask(port)).catch(() => 'cut')
+    const startedAt = performance.now()
+    void registry.shutdown({ graceMs: 500 })
+    await registry.close()
+    expect(await cut).toBe('cut')
+    expect(performance.now() - startedAt).toBeGreaterThan(450)
+    expect(performance.now() - startedAt).toBeLessThan(5_000)
+    expect(warnings).toEqual([expect.stringContaining('cuts 1 request through the proxy')])
   })
 
   test('stops accepting in time for its slow requests, if the drain takes all of graceMs', async () => {
@@ -358,7 +380,7 @@ describe('a proxy', () => {
     expect(warnings).toEqual([])
   })
 
-  test('stops accepting at half of graceMs if a request of the drain is still waiting for its answer', async () => {
+  test('stops accepting at half of graceMs if until still runs', async () => {
     const answer = Promise.withResolvers()
     const { registry, port, warnings } = await proxyTo(
       (_, response) => void answer.promise.then(() => response.end('paid')),

@@ -4,8 +4,9 @@ import * as http2 from 'node:http2'
 import * as https from 'node:https'
 import * as net from 'node:net'
 import { text } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
 import * as tls from 'node:tls'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { createFetch } from '../../../../src/calls/http/index.ts'
 import { serveHttp } from '../../../../src/http/index.ts'
@@ -73,6 +74,100 @@ test.each([
   await once(server, event)
   await Promise.all([registry.shutdown(QUICK), new Promise((resolve) => socket.on('close', resolve))])
   expect(warnings).toEqual([])
+})
+
+describe('a client of HTTP/2 that does not close its side', () => {
+  const frame = (hex: string) => Buffer.from(hex, 'hex')
+  const [SETTINGS, WINDOW_UPDATE] = [frame('000000040000000000'), frame('00000408000000000000000001')]
+
+  async function idleSession(isSecure: boolean) {
+    const server = isSecure ? http2.createSecureServer(await makeCertificate()) : http2.createServer()
+    const offered = await offer(server)
+    const options = { host, port: offered.port, allowHalfOpen: true }
+    const socket = isSecure
+      ? tls.connect({ ...options, rejectUnauthorized: false, ALPNProtocols: ['h2'] })
+      : net.connect(options)
+    onTestFinished(() => void socket.destroy())
+    socket.on('error', ignore).resume().write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
+    socket.write(SETTINGS)
+    const [session] = (await once(server, 'session')) as [http2.Http2Session]
+    await once(session, 'remoteSettings')
+    return { ...offered, socket }
+  }
+
+  test.each([false, true])('does not hold up the stop. TLS: %s', async (isSecure) => {
+    const { registry, warnings } = await idleSession(isSecure)
+    await registry.shutdown(QUICK)
+    expect(warnings).toEqual([])
+  })
+
+  test('keeps its connection while it shows that it still reads', async () => {
+    const { registry, socket } = await idleSession(false)
+    const stopped = registry.shutdown(QUICK)
+    await once(socket, 'end')
+    // Together longer than a silent client gets.
+    for (let count = 0; count < 20; count++) await sleep(100, socket.write(WINDOW_UPDATE))
+    expect(registry.closed).toBe(false)
+    await stopped
+  })
+})
+
+test('a client of HTTP/2 that pauses in a response gets all of it', async () => {
+  const { registry, port, warnings } = await offer(
+    http2.createServer((_, response) => response.end('a'.repeat(1_000_000))),
+  )
+  const stream = http2.connect(`http://${host}:${port}`).request()
+  await once(stream, 'response')
+  const stopped = registry.shutdown(QUICK)
+  // Longer than the server waits for a silent client after the end of its session.
+  await sleep(1_500)
+  expect(await text(stream)).toHaveLength(1_000_000)
+  await stopped
+  expect(warnings).toEqual([])
+})
+
+test.each([false, true])(
+  'a TLS server that handles stream itself gets no listener for request. allowHTTP1: %s',
+  async (allowHTTP1) => {
+    const server = http2.createSecureServer({ ...(await makeCertificate()), allowHTTP1 })
+    server.on('stream', (stream: http2.ServerHttp2Stream) => {
+      stream.respond({}, { waitForTrailers: true })
+      stream.on('wantTrailers', () => stream.sendTrailers({ 'x-result': 'ok' })).end('paid')
+    })
+    const { registry, port } = await offer(server)
+    const stream = http2.connect(`https://${host}:${port}`, { rejectUnauthorized: false }).request()
+    const [trailers, body] = await Promise.all([once(stream, 'trailers'), text(stream)])
+    expect([server.listenerCount('request'), trailers[0], body]).toMatchObject([
+      0,
+      { 'x-result': 'ok' },
+      'paid',
+    ])
+    await registry.shutdown(QUICK)
+  },
+)
+
+test.each([
+  [
+    'pairs',
+    [
+      ['x-id', '7'],
+      ['set-cookie', 'a'],
+      ['set-cookie', 'b'],
+    ],
+  ],
+  ['a flat list', ['x-id', '7', 'set-cookie', 'a', 'set-cookie', 'b']],
+  ['an object with two spellings of a name', { 'x-id': '7', 'set-cookie': 'a', 'Set-Cookie': 'b' }],
+])('a handler may give writeHead %s in a drain too', async (_, given) => {
+  const { registry, port } = await offer(
+    http.createServer((_, response) => response.writeHead(200, given as string[]).end()),
+  )
+  const ask = async () => {
+    const { headers } = await fetch(`http://${host}:${port}`)
+    return [headers.get('x-id'), headers.getSetCookie(), headers.get('connection')]
+  }
+  expect(await ask()).toEqual(['7', ['a', 'b'], 'keep-alive'])
+  void registry.shutdown({ ...QUICK, settleMs: 60_000 })
+  expect(await ask()).toEqual(['7', ['a', 'b'], 'close'])
 })
 
 test('a new connection has half a second for its first request', async () => {

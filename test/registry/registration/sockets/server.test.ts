@@ -104,31 +104,21 @@ test('shutdown tells busy clients to close, waits for their requests, and closes
   expect(reasons).toEqual(['drained'])
 })
 
-test.each([true, false])(
-  'shutdown lets the streams of HTTP/2 end. The client sends more: %s',
-  async (sendsMore) => {
-    const [registry, server] = [await start(), http2.createServer()]
-    const port = await listen(server)
-    registry.register(BILLING, { server })
-    const session = http2.connect(`http://127.0.0.1:${port}`)
-    const answer = text(session.request())
-    const [stream] = (await once(server, 'stream')) as [http2.ServerHttp2Stream]
-    const shutdown = registry.shutdown(QUICK)
-    let isToldToLeave = false
-    const told = once(session, 'goaway').then(() => (isToldToLeave = true))
-    await expect.poll(() => server.listening).toBe(false)
-    await new Promise((resolve) => session.ping(resolve))
-    expect(isToldToLeave).toBe(false)
-    if (sendsMore) {
-      server.once('stream', (next: http2.ServerHttp2Stream) => next.respond({}, { endStream: true }))
-      await Promise.all([text(session.request()), told])
-    }
-    stream.respond()
-    stream.end('paid')
-    expect(await answer).toBe('paid')
-    await Promise.all([told, shutdown])
-  },
-)
+test('shutdown sends GOAWAY when the server stops accepting, and lets the streams of HTTP/2 end', async () => {
+  const [registry, server] = [await start(), http2.createServer()]
+  const port = await listen(server)
+  registry.register(BILLING, { server })
+  const session = http2.connect(`http://127.0.0.1:${port}`)
+  const answer = text(session.request())
+  const [stream] = (await once(server, 'stream')) as [http2.ServerHttp2Stream]
+  const shutdown = registry.shutdown(QUICK)
+  await once(session, 'goaway')
+  expect([server.listening, registry.closed]).toEqual([false, false])
+  stream.respond()
+  stream.end('paid')
+  expect(await answer).toBe('paid')
+  await shutdown
+})
 
 test('connections that are left after graceMs are ended', async () => {
   const [registry, server] = [await start(), net.createServer()]
