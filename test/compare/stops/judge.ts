@@ -2,6 +2,8 @@ import type { Outcome } from './play.ts'
 import { HANDLERS, isSignal, type Story, type Way } from './story.ts'
 
 const GOING_AWAY = '1001'
+/** How long after `graceMs` the function `after` begins at the latest. */
+const LEAVE_MS = 1_500
 const ANSWERED = ['request', 'own-server', 'download', 'http2', 'grpc', 'proxy']
 
 /** The promises that an outcome breaks, each with its case. They are those of `docs/stopping.md`. */
@@ -31,7 +33,11 @@ export function brokenPromises(story: Story, outcome: Outcome): string[] {
     [undefined, 'ROLLCALL_CLOSED'].includes(valueOf('call after close: ')),
     'S1: a call worked after close()',
   )
-  check(outcome.stopMs < story.graceMs, 'S2: the stop took all of graceMs')
+  if (story.work.includes('endless'))
+    check(outcome.stopMs < story.graceMs + LEAVE_MS + story.afterMs, 'S2: the stop missed its deadline')
+  else check(outcome.stopMs < story.graceMs, 'S2: the stop took all of graceMs')
+  if (isOrderly && story.work.includes('half-open'))
+    check(results['half-open'] === 'GOAWAY', 'S2: an idle session of HTTP/2 got no GOAWAY')
 
   // `close()` does not wait during a shutdown, so the exit after a crash may cut that.
   const exitsInShutdown = uses('crash') && story.stops.some(({ way }) => way !== 'crash' && way !== 'close')

@@ -173,7 +173,8 @@ async function beginWork(
           () => 'cut',
         ),
       ])
-    } else if (work === 'answered') await bodyOf(ask(ports.handlers, '/answered'))
+    } else if (work === 'answered' || work === 'endless') await bodyOf(ask(ports.handlers, `/${work}`))
+    else if (work === 'half-open') clients.push([work, (await openSession(ports.http2, says)).result])
     else if (work === 'abandoned') {
       const request = get({ host, port: ports.handlers, path: '/abandoned', agent: false }).on(
         'error',
@@ -203,6 +204,24 @@ async function beginWork(
     }
   }
   return clients
+}
+
+/** An idle session of HTTP/2, whose client keeps its side open until the program has ended. */
+async function openSession(port: number, says: (start: string) => Promise<string>) {
+  const [SETTINGS, GOAWAY] = [
+    Buffer.from('000000040000000000', 'hex'),
+    Buffer.from('000008070000000000', 'hex'),
+  ]
+  const socket = connect({ port, host: '127.0.0.1', allowHalfOpen: true }).on('error', () => undefined)
+  const received: Buffer[] = []
+  socket.on('data', (chunk: Buffer) => received.push(chunk)).write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
+  socket.write(SETTINGS)
+  await once(socket, 'data')
+  const result = says('never said').then(() => {
+    socket.destroy()
+    return Buffer.concat(received).includes(GOAWAY) ? 'GOAWAY' : 'cut'
+  })
+  return { result }
 }
 
 /** The client stays open, so its connection must not hold up the stop. */

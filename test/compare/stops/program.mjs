@@ -22,6 +22,7 @@ const commands = createInterface(process.stdin)
 process.stdin.unref()
 const command = (name) => new Promise((resolve) => commands.on('line', (line) => line === name && resolve()))
 const mayFinish = command('finish')
+const never = command('never sent')
 
 let client
 let job
@@ -137,7 +138,8 @@ async function offerHandlers() {
     { name: 'Handlers', version: '1.0.0' },
     async ({ url }, response) => {
       const name = url.slice(1)
-      if (name === 'answered') response.end()
+      if (name !== 'abandoned') response.end()
+      if (name === 'endless') await never
       say(`${name}: ${await work(name)}`)
     },
   )
@@ -192,8 +194,8 @@ try {
   const ports = {
     service: port,
     own: ownServer?.address().port,
-    handlers: (has('answered') || has('abandoned')) && (await offerHandlers()),
-    http2: has('http2') && (await offerHttp2()),
+    handlers: ['answered', 'abandoned', 'endless'].some(has) && (await offerHandlers()),
+    http2: (has('http2') || has('half-open')) && (await offerHttp2()),
     grpc: has('grpc') && (await offerGrpc()),
     proxy: has('proxy') && (await startProxy()),
   }

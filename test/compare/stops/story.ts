@@ -7,7 +7,10 @@ export const HANDLERS = ['answered', 'abandoned'] as const
 /** A job, a request to a server that rollcall does not know, one through a proxy, and a listener of `exit`. */
 const OWN = ['job', 'own-server', 'proxy', 'exit'] as const
 
-export type Work = (typeof SERVED | typeof HANDLERS | typeof OWN)[number]
+/** What would hold up a stop for ever: a handler that never ends, and an idle client of HTTP/2 that never closes its side. */
+const STUCK = ['endless', 'half-open'] as const
+
+export type Work = (typeof SERVED | typeof HANDLERS | typeof OWN | typeof STUCK)[number]
 
 /**
  * - `signal`: SIGINT, which only rollcall listens for
@@ -64,7 +67,7 @@ export function drawStory(seed: number): Story {
     const mayBeLate = !(isSignal(stops[0]!) && isSignal(second))
     stops.push(mayBeLate && random.chance(0.4) ? { ...second, at: 'after begins', delayMs: 0 } : second)
   }
-  return {
+  const story: Story = {
     seed,
     entry,
     registries: random.chance(0.25) ? 2 : 1,
@@ -82,4 +85,6 @@ export function drawStory(seed: number): Story {
     workMs: 50 + ms(500),
     afterMs: ms(400),
   }
+  const stuck = at === 'ready' && offers ? STUCK.filter(() => random.chance(0.15)) : []
+  return { ...story, work: [...story.work, ...stuck] }
 }
