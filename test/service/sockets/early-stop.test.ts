@@ -185,9 +185,9 @@ test('the message of pm2 does not shorten a stop that has begun', async () => {
   expect(result).toEqual({ end: 0, lines: ['false'] })
 })
 
-test('a shutdown without times has a settleMs of startRegistry that is as long as graceMs', async () => {
+test('a shutdown without times has the settleMs of startRegistry', async () => {
   const result = await run(`
-    const registry = await startRegistry({ console: false, graceMs: 1_500, settleMs: 1_500 })
+    const registry = await startRegistry({ console: false, graceMs: 3_000, settleMs: 1_500 })
     const began = performance.now()
     await registry.shutdown({ until: () => console.log(String(performance.now() - began > 1_400)) })`)
   expect(result).toEqual({ end: 0, lines: ['true'] })

@@ -92,9 +92,9 @@ describe('a shutdown that the program starts', () => {
     expect(until).toHaveBeenCalledTimes(2)
   })
 
-  test('with a graceMs of its own has the settleMs of startRegistry, unless that uses it up', async () => {
+  test('with a graceMs of its own has the settleMs of startRegistry, up to half of that graceMs', async () => {
     const until = vi.fn(() => performance.now())
-    await (await start({ settleMs: 6e6, graceMs: 6e6 })).shutdown({ graceMs: 6e6, until })
+    await (await start({ settleMs: 6e6, graceMs: 6e6 })).shutdown({ graceMs: 1_000, until })
     expect(until).toHaveBeenCalledOnce()
     const registry = await start({ settleMs: 1_300 })
     const began = performance.now()

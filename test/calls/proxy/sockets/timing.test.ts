@@ -61,8 +61,9 @@ describe('the shutdown of the registry', () => {
     await expect.poll(() => held.length).toBe(1)
     registry.registrations()[0]?.unregister()
     const endedAtShutdown = registry
-      .shutdown({ graceMs: 600_000 })
+      .shutdown({ graceMs: 600_000, settleMs: 0 })
       .then(() => ended.map(({ status }) => status))
+    await once(registry.stopping, 'abort')
     await expect.poll(() => fetch(proxy.url).catch(() => 'refused')).toBe('refused')
     expect(registry.closed).toBe(false)
     held[0]?.end('done')
