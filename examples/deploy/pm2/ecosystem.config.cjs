@@ -9,7 +9,7 @@ module.exports = {
       // `serve` tells pm2 when the worker is ready. After this time, pm2 goes on without that.
       wait_ready: true,
       listen_timeout: 60_000,
-      // Longer than `graceMs` and `after` together. The default is 1.6 s.
+      // Longer than 8.5 s plus `after`. pm2's default is 1.6 s.
       kill_timeout: 15_000,
       // Windows has no signal for this.
       shutdown_with_message: process.platform === 'win32',
