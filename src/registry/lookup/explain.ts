@@ -94,7 +94,7 @@ function judgeVisible(
     let reason: VisibleReason
     if (verdict === 'state' && entry.meta.state === 'unready' && isOutOfService(entry))
       reason = 'out-of-service'
-    else if (verdict !== 'eligible') reason = returned.has(instance.id) ? 'stale' : verdict
+    else if (verdict !== 'eligible') reason = answer.isStale && returned.has(instance.id) ? 'stale' : verdict
     else if (returned.has(instance.id)) reason = 'returned'
     else if (suspicion !== undefined && best !== undefined && nodes.suspicionOf(best.node) === undefined) {
       reason = suspicion === 'flapping' ? 'flapping' : 'suspected'

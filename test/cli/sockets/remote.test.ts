@@ -59,6 +59,8 @@ describe('the output and the exit code equal those of the console', () => {
     [EXIT.ok, 'lookup|Orders|--state|unready'],
     [EXIT.ok, 'lookup|a/b ?ü'],
     [EXIT.ok, 'lookup|..'],
+    [EXIT.ok, 'lookup|Orders|--balance|owner|--key|007'],
+    [EXIT.ok, 'explain|Orders|--balance|hash|--key|a&b|--versions|highest'],
     [EXIT.notFound, 'lookup|Nothing'],
     [EXIT.notFound, 'lookup|Orders|3.0.0'],
     [EXIT.notFound, 'lookup|Orders|--function|f/1'],

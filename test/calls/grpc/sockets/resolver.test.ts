@@ -182,6 +182,31 @@ test('zone, weights and keys of the target choose as a lookup does', async () =>
   await expect.poll(() => hashed.answers(12, metadata)).toEqual(Array(12).fill('a'))
 })
 
+test('with the balance owner, a call fails if its owner fails or cannot be reached, or if it has no key', async () => {
+  const registry = await openRegistry()
+  const handles = [
+    await addServer(registry, 'works'),
+    await addServer(registry, status.UNAVAILABLE, { version: '2.1.0' }),
+    registry.register({ name: 'Echo', version: '2.0.0', address: '127.0.0.1:1' }),
+  ]
+  const expected = [/^works$/, /^Error: 14 UNAVAILABLE/, /owns the key is not reachable: it is on caller/]
+  const { call } = clientOf(registry, 'rollcall:///Echo?balance=owner&keyHeader=x-user')
+  const owners = new Set<number>()
+  for (let user = 0; user < 60; user++) {
+    const metadata = new Metadata()
+    metadata.set('x-user', String(user))
+    const found = registry.lookup('Echo', undefined, { balance: 'owner', key: String(user) })
+    const owner = handles.findIndex(({ instance }) => found.ok && instance.id === found.service.id)
+    expect(String(await call(metadata))).toMatch(expected[owner]!)
+    owners.add(owner)
+  }
+  expect(owners.size).toBe(3)
+  expect(await call()).toMatchObject({
+    code: status.INTERNAL,
+    details: expect.stringContaining('"x-user"') as string,
+  })
+})
+
 test('an instance without a connection is skipped, and one whose calls fail is avoided', async () => {
   const registry = await openRegistry()
   registry.register({ name: 'Echo', version: '2.1.0', address: '127.0.0.1:1' })
