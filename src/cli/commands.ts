@@ -49,8 +49,8 @@ export function addQueryCommands(define: DefineCommand, sendQuery: SendQuery): v
     command
       .option('--zone <zone>', 'prefer instances in this zone')
       .option('--versions <policy>', '"highest" or "all" of the matching versions')
-      .option('--balance <balance>', 'how to choose, such as "hash" or "owner". Default: weighted')
-      .option('--key <key>', 'with the balance hash or owner: show where this key goes')
+      .option('--balance <balance>', 'such as "hash" or "owner". Default: weighted')
+      .option('--key <key>', 'for hash or owner: show where this key goes')
     queryOnRun(withFilters(command), ['name', 'requirement'], sendQuery)
   }
 
