@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream'
 import type { Dispatcher } from 'undici'
 import { performance } from '../../base/timers.ts'
 import { ERROR_CODES, RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
+import { usesKey } from '../../registry/balance/balancer.ts'
 import { CallError } from '../http/attempts.ts'
 import type { Caller } from '../http/caller.ts'
 import type { CallHandler, Exchange } from '../http/exchange.ts'
@@ -124,9 +125,11 @@ export class Forwarding implements CallHandler {
   }
 
   #planOf({ plan, keyHeader }: Route, address: string): CallPlan {
-    if (plan.lookup?.balance !== 'hash' || plan.lookup.key !== undefined) return plan
+    if (!usesKey(plan.lookup?.balance) || plan.lookup?.key !== undefined) return plan
     const { headers } = this.request
     const header = keyHeader === undefined ? '' : (headers[keyHeader]?.toString() ?? '')
+    if (header === '' && keyHeader !== undefined && plan.lookup?.balance === 'owner')
+      throw new HttpError('ROLLCALL_INVALID_ARGUMENT', 400, `The request needs the header ${keyHeader}`)
     const key = header || clientAddress(headers, address, this.#context.options.isTrusted)
     return { ...plan, lookup: { ...plan.lookup, key } }
   }

@@ -1,4 +1,5 @@
 import { RollcallError } from '../../base/errors.ts'
+import { usesKey } from '../../registry/balance/balancer.ts'
 import { NAME_OF_ADDRESS } from '../http/connections.ts'
 import { planOf, REQUEST_FIELDS, type CallPlan, type RequestOptions } from '../http/options.ts'
 import { checkGiven, flagFault } from '../../base/checks.ts'
@@ -20,7 +21,10 @@ export interface ProxyRoute extends RequestOptions {
   readonly preserveHost?: boolean | undefined
   /** Turns a `Location` that leads to the instance into a path of the proxy. Default true. */
   readonly rewriteLocation?: boolean | undefined
-  /** For the balance `hash`: the request header with the key. Without this header, the key is the address of the client. */
+  /**
+   * For the balances `hash` and `owner`: the request header with the key. Default: the key is the address of the client. With
+   * `hash`, that also holds for a request without this header. With `owner`, such a request gets 400.
+   */
   readonly keyHeader?: string | undefined
   /** Names the route in events and metrics. Default: its host and path. */
   readonly name?: string | undefined
@@ -151,9 +155,9 @@ function readRoute(registry: Registry, route: ProxyRoute): Route {
   checkGiven(
     'keyHeader',
     keyHeader,
-    route.balance === 'hash'
+    usesKey(route.balance)
       ? textFault(/^[\w-]+$/, 'must be the name of a header')
-      : () => "must be left out: it works with the balance 'hash' only",
+      : () => "must be left out: it works with the balances 'hash' and 'owner' only",
   )
   checkGiven('name', name, textFault(/^\P{Cc}+$/u, 'must be a text of one line'))
   const plan = planOf(route)

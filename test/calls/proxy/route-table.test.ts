@@ -79,7 +79,7 @@ test.each([
   [{ service: 's', servername: '10.0.0.1' }, 'not an IP address'],
   [{ service: 's', rewriteLocation: 'no' }, 'The option rewriteLocation'],
   [{ service: 's', path: '/b', requirement: 'soon' }, 'soon'],
-  [{ service: 's', keyHeader: 'x-user' }, "works with the balance 'hash' only"],
+  [{ service: 's', keyHeader: 'x-user' }, "works with the balances 'hash' and 'owner' only"],
   [{ service: 's', path: '/a/' }, 'An earlier route has the same host and path'],
   [null, 'must be an object'],
 ])('the error for the route %j names it', async (route, message) => {
