@@ -24,4 +24,4 @@ function addressOf(node: string): string {
 }
 
 /** A server that listens on `::` sees an IPv4 address as a part of an IPv6 address. */
-const withoutMapping = (address: string): string => address.replace(/^::ffff:(?=\d+\.)/, '')
+export const withoutMapping = (address: string): string => address.replace(/^::ffff:(?=\d+\.)/, '')

@@ -5,6 +5,7 @@ import type { Dispatcher } from 'undici'
 import { performance } from '../../base/timers.ts'
 import { ERROR_CODES, RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
 import { usesKey } from '../../registry/balance/balancer.ts'
+import { withoutMapping } from '../../base/forwarded.ts'
 import { CallError } from '../http/attempts.ts'
 import type { Caller } from '../http/caller.ts'
 import type { CallHandler, Exchange } from '../http/exchange.ts'
@@ -19,7 +20,6 @@ import {
   offersWebSocket,
   requestHeaders,
   responseHeaders,
-  withoutMapping,
 } from './headers.ts'
 import { closeAfterUpload } from './lingering.ts'
 import type { ResolvedProxyOptions } from './options.ts'

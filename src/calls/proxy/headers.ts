@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { isIPv6 } from 'node:net'
+import { CLIENT_HEADERS, clientsIn } from '../../base/forwarded.ts'
 
 /** They describe one connection, and not the message (RFC 9110, section 7.6.1). */
 const HOP_BY_HOP: ReadonlySet<string> = new Set([
@@ -82,26 +83,14 @@ function forwardingHeaders(
 
 /** The address of the client: the last one in the forwarding headers that is no trusted proxy. */
 export function clientAddress(
-  { forwarded, 'x-forwarded-for': list, 'x-real-ip': real }: IncomingHttpHeaders,
+  headers: IncomingHttpHeaders,
   peer: string,
   isTrusted: (address: string) => boolean,
 ): string {
   if (!isTrusted(peer)) return peer
-  const nodes = list?.toString().split(',') ??
-    forwarded?.match(/(?<=(?:^|[,;])\s*for=)[^,;]+/gi) ?? [real?.toString() ?? '']
-  const addresses = nodes.map(addressOf).filter((address) => address !== '')
-  return addresses.findLast((address) => !isTrusted(address)) ?? addresses[0] ?? peer
+  const addresses = CLIENT_HEADERS.map((name) => clientsIn(headers, name)).find(({ length }) => length > 0)
+  return addresses?.findLast((address) => !isTrusted(address)) ?? addresses?.[0] ?? peer
 }
-
-/** Removes quotes, brackets and the port, which changes with each connection. */
-function addressOf(node: string): string {
-  const text = node.replaceAll('"', '').trim().toLowerCase()
-  const [, bracketed, beforePort] = /^\[(.*)\]|^([^:]*):[^:]*$/.exec(text) ?? []
-  return withoutMapping(bracketed ?? beforePort ?? text)
-}
-
-/** A server that listens on `::` sees an IPv4 address as a part of an IPv6 address. */
-export const withoutMapping = (address: string): string => address.replace(/^::ffff:(?=\d+\.)/, '')
 
 /** The headers of a response for the client. */
 export function responseHeaders(headers: IncomingHttpHeaders): Record<string, string | string[]> {
