@@ -11,6 +11,7 @@ import type { CallOutcome, LookupError, LookupHit, ServicePick } from '../../reg
 import type { Registry } from '../../registry/registry.ts'
 import type { CallOptions, Instance, ServiceRef } from '../../registry/api/types.ts'
 import { CALL_CHANNELS, CallError, type Attempt, type AttemptEnd, type CallEvent } from './attempts.ts'
+import type { CallTimes } from './call-times.ts'
 import { callOptionsFor, totalMs } from './declared-options.ts'
 import type { OneService } from './one-service.ts'
 import type { CallPlan } from './options.ts'
@@ -22,6 +23,8 @@ export interface CallContext {
   readonly registry: Registry
   readonly clock: Clock
   readonly budgetOf: (service: string) => RetryBudget
+  /** Defined if calls may have to wait for a slot. */
+  readonly timesOf: ((service: string) => CallTimes) | undefined
   /** Defined for the calls of `createClient`, which wait for an instance. */
   readonly oneService: OneService | undefined
 }
@@ -63,6 +66,8 @@ const NO_OTHER = ['ROLLCALL_CALL_FAILED', 'failed, and found no other instance']
 
 const STILL_BEHIND =
   'This process was paused, and its node has not caught up: call again, or give the call more time'
+
+const MORE_ROOM = 'Raise deadlineMs or pool.connections'
 
 /** A request that was not sent goes to so many other instances, whatever its method and its retries. */
 const MAX_FAILOVERS = 5
@@ -189,7 +194,7 @@ export class Call {
     const { plan, path } = this.#request
     this.#queueEndsAt ??= this.#now + totalMs(callOptionsFor(plan, path, wish.chosen.service))
     const endsAt = this.#deadline === Infinity ? this.#queueEndsAt : this.#deadline
-    const problem = 'found no free connection in time. Raise deadlineMs or pool.connections'
+    const problem = `found no free connection in time. ${MORE_ROOM}`
     const expire = (): void => expired(this.#error('ROLLCALL_CALL_TIMEOUT', problem))
     const timer = setDeadline(this.#context.clock, expire, Math.max(0, Math.ceil(endsAt - this.#now)))
     const leave = slots.wait(wish, wake)
@@ -201,12 +206,13 @@ export class Call {
     }
   }
 
-  /** Starts an attempt. Throws a `CallError` if the deadline has passed. */
+  /** Starts an attempt. Throws a `CallError` if the deadline has passed, or if a wait for a slot has left too little time. */
   begin({ selector }: Wish, hit: LookupHit): void {
     const { service, plan, path, isUpload } = this.#request
     const startedAt = this.#now
     if (startedAt >= this.#deadline)
       throw this.#error('ROLLCALL_CALL_TIMEOUT', 'reached its deadline before it was sent')
+    if (this.#queueEndsAt !== undefined && plan.deadlineMs !== undefined) this.#checkTimeLeft(plan.deadlineMs)
     const options = callOptionsFor(plan, path, hit.service)
     this.#queueEndsAt = undefined
     this.#running = {
@@ -224,6 +230,23 @@ export class Call {
       this.#spareMs = options.timeoutMs
     }
     this.#context.budgetOf(nameOf(service)).addCall(startedAt)
+  }
+
+  #checkTimeLeft(deadlineMs: number): void {
+    const leftMs = this.#leftMs
+    if (leftMs >= (this.#times?.neededMs(deadlineMs) ?? 0)) return
+    const problem = `was not sent, because its wait for a free connection has left it only ${leftMs} ms`
+    throw this.#error('ROLLCALL_CALL_TIMEOUT', `${problem}. ${MORE_ROOM}`)
+  }
+
+  /** The running attempt has got what `deadlineMs` waits for, or has timed out. */
+  noteTime(): void {
+    if (this.#running !== undefined && this.#request.plan.deadlineMs !== undefined)
+      this.#times?.add(this.#now - this.#running.startedAt)
+  }
+
+  get #times(): CallTimes | undefined {
+    return this.#context.timesOf?.(nameOf(this.#request.service))
   }
 
   /** @param miss - undefined if the lookup finds only instances that this call could not reach */

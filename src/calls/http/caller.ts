@@ -6,6 +6,7 @@ import type { Registry } from '../../registry/registry.ts'
 import type { ServiceRef } from '../../registry/api/types.ts'
 import { nameOf } from '../../registry/lookup/query.ts'
 import { GenerationCache } from '../../registry/versions/generation-cache.ts'
+import { CallTimes } from './call-times.ts'
 import { Call, type CallContext, type CallRequest } from './call.ts'
 import { agentForHosts } from './env-proxy.ts'
 import {
@@ -32,8 +33,17 @@ const isIdempotentMethod = (method: string): boolean =>
 /** A longer body of `fetch` is not kept in memory for a retry. */
 const MAX_REPLAYED_BYTES = 1_048_576
 
-/** Services whose retry budget is remembered. */
-const MAX_BUDGETS = 1_024
+/** Services whose retry budget and times are remembered. */
+const MAX_SERVICES = 1_024
+
+function forEachService<Value>(create: () => Value): (service: string) => Value {
+  const values = new GenerationCache<string, Value>(MAX_SERVICES)
+  return (service) => {
+    let value = values.get(service)
+    if (value === undefined) values.set(service, (value = create()))
+    return value
+  }
+}
 
 /** Sends requests to services. Its calls share the connections and the retry budgets. */
 export class Caller {
@@ -56,14 +66,11 @@ export class Caller {
     // Loading takes time, which the first call should not have to wait for.
     undici()
     const clock = (this.clock = registry.clock)
-    const budgets = new GenerationCache<string, RetryBudget>(MAX_BUDGETS)
-    const budgetOf = (service: string): RetryBudget => {
-      let budget = budgets.get(service)
-      if (budget === undefined) budgets.set(service, (budget = new RetryBudget(options)))
-      return budget
-    }
-    this.#context = { registry, clock, budgetOf, oneService }
-    this.#parts = { pools: new Pools(registry, options.pool), clock, onEnd: this.#onEnd }
+    const budgetOf = forEachService(() => new RetryBudget(options))
+    const timesOf = options.pool.connections ? forEachService(() => new CallTimes()) : undefined
+    const { unanswered } = registry.lifecycle
+    this.#context = { registry, clock, budgetOf, timesOf, oneService }
+    this.#parts = { pools: new Pools(registry, options.pool), clock, unanswered, onEnd: this.#onEnd }
   }
 
   /**
@@ -72,11 +79,14 @@ export class Caller {
    */
   async admit(call: () => Promise<Response>): Promise<Response> {
     if (this.#isClosed) throw closedError()
+    const { unanswered } = this.#parts
     this.#admitted++
+    unanswered.add()
     try {
       return await call()
     } finally {
       this.#admitted--
+      unanswered.remove()
       this.#checkIdle()
     }
   }

@@ -7,6 +7,7 @@ import { inBackground } from '../../base/time/system.ts'
 import { queueMicrotask } from '../../base/timers.ts'
 import type { LookupHit } from '../../registry/api/lookups.ts'
 import type { Instance } from '../../registry/api/types.ts'
+import type { Registry } from '../../registry/registry.ts'
 import { AttemptHandler, type AttemptOwner, type Headers } from './attempt-handler.ts'
 import type { Call } from './call.ts'
 import type { Close } from './connections.ts'
@@ -39,6 +40,7 @@ export const isStream = (body: unknown): body is AsyncIterable<unknown> =>
 export interface ExchangeParts {
   readonly pools: Pools
   readonly clock: Clock
+  readonly unanswered: Registry['lifecycle']['unanswered']
   readonly onEnd: (exchange: Exchange) => void
 }
 
@@ -81,6 +83,7 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
     this.#parts = parts
     this.#request = request
     this.#handler = handler
+    parts.unanswered.add()
   }
 
   /** @param replayedBytes - reads a streamed body of this length into memory first, so that it can be sent again */
@@ -251,6 +254,7 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
         return
       }
     }
+    call.noteTime()
     attempt?.cancel(new Error('no response came in time'))
     this.failed('timeout')
   }
@@ -269,6 +273,8 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
       return false
     }
     this.status = status
+    this.#parts.unanswered.remove()
+    if (this.#handler.takesLongBodies === true) this.#call.noteTime()
     this.#hasLength = headers['content-length'] !== undefined
     this.#timeOutAt(this.#handler.takesLongBodies === true ? Infinity : this.#call.bodyDueAt)
     // An instance that refuses an upload with a 4xx may close the connection at once, and so cut off its own answer.
@@ -314,6 +320,7 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
 
   completed(upgradeStatus?: number): void {
     if (upgradeStatus !== undefined) this.#call.answered((this.status = upgradeStatus), undefined)
+    else if (this.#handler.takesLongBodies !== true) this.#call.noteTime()
     this.#end()
   }
 
@@ -345,6 +352,7 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
     this.#attempt = undefined
     this.#upload?.end()
     this.#call.end(error)
+    if (this.#hasLength === undefined) this.#parts.unanswered.remove()
     this.#parts.onEnd(this)
   }
 }

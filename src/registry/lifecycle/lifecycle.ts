@@ -10,6 +10,7 @@ import type { Drain } from '../registration/drain.ts'
 import type { Registrations } from '../registration/registrations.ts'
 import { CleanUps, type CleanUp } from './clean-ups.ts'
 import type { Dependents } from './dependents.ts'
+import { UnansweredCalls } from './unanswered-calls.ts'
 
 /**
  * A registry passes these states in order. `close` skips `draining`.
@@ -50,6 +51,7 @@ export interface LifecycleParts {
 export class Lifecycle {
   readonly drain: Drain
   readonly cleanUps: CleanUps
+  readonly unanswered = new UnansweredCalls()
   readonly #parts: LifecycleParts
   #state: LifecycleState = 'open'
   #isShutDown = false
@@ -178,7 +180,7 @@ export class Lifecycle {
     this.drain.end()
 
     this.#state = 'cleaning'
-    if (this.#callHolds.size === 0) forget()
+    if (this.#callHolds.size === 0) this.unanswered.whenNone(forget)
     if (this.cleanUps.areFinished) await beforeEnd()
     this.#left.resolve()
     this.cleanUps.release()
@@ -202,7 +204,8 @@ export class Lifecycle {
   #release(hold: { cancel(): void }): void {
     hold.cancel()
     const wasLast = this.#callHolds.delete(hold) && this.#callHolds.size === 0
-    if (wasLast && (this.#state === 'cleaning' || this.#state === 'ended')) this.#parts.forget()
+    if (wasLast && (this.#state === 'cleaning' || this.#state === 'ended'))
+      this.unanswered.whenNone(this.#parts.forget)
   }
 }
 

@@ -2,6 +2,7 @@ import { describe, expect, test, vi } from 'vitest'
 import type { RequestOptions } from '../../../src/calls/http/index.ts'
 import type { ServiceSpec } from '../../../src/index.ts'
 import { Answer } from '../../../src/registry/lookup/answer.ts'
+import { Selector } from '../../../src/registry/lookup/selector.ts'
 import { onStage, type Server, type Stage } from './queue-stage.ts'
 
 const pool = { connections: 1 }
@@ -185,6 +186,106 @@ describe('the times of a waiting call', () => {
       ])
     }))
 })
+
+describe('with deadlineMs', () => {
+  /** Each call takes the time that `msOf` gives. */
+  function serveIn(stage: Stage, msOf: (number: number) => number) {
+    stage.onArrival = (call, server) =>
+      void stage.net.clock.setTimer(() => server.open.get(call)?.(200), msOf(call.number))
+    return stage.serve()
+  }
+
+  async function callEvery(stage: Stage, ms: number, count: number, options?: RequestOptions) {
+    const calls = []
+    for (let made = 0; made < count; made++) {
+      calls.push(stage.call(options))
+      await stage.net.run(ms)
+    }
+    await stage.net.run(5_000)
+    return calls
+  }
+
+  const LIMITED = { pool: { connections: 2 }, deadlineMs: 2_000 }
+
+  test.each<[string, (number: number) => number, number]>([
+    ['the same time', () => 200, 95],
+    ['between 50 and 350 ms', (number) => 50 + ((number * 7_919) % 301), 80],
+    ['10 ms at first', (number) => (number < 50 ? 10 : 200), 95],
+  ])('twice the capacity keeps the instance useful if calls take %s', (_, msOf, least) =>
+    onStage(LIMITED, async (stage) => {
+      serveIn(stage, msOf)
+      const calls = (await callEvery(stage, 50, 600)).slice(300, 500)
+      expect(calls.filter(({ end }) => end === 200).length).toBeGreaterThanOrEqual(least)
+    }),
+  )
+
+  test('the estimate grows when the deadline ends the calls that were sent', () =>
+    onStage(LIMITED, async (stage) => {
+      serveIn(stage, () => (stage.net.clock.now() - stage.calls[0].madeAt < 6_000 ? 110 : 500))
+      const calls = (await callEvery(stage, 25, 1_200)).slice(800, 1_100)
+      expect(calls.filter(({ end }) => end === 200).length).toBeGreaterThanOrEqual(27)
+    }))
+
+  test('a call that cannot finish is not sent', () =>
+    onStage({ ...LIMITED, pool }, async (stage) => {
+      serveIn(stage, () => 600)
+      const calls = await callEvery(stage, 0, 5)
+      expect(calls.map(({ end, arrivals }) => [end, arrivals.length])).toEqual([
+        [200, 1],
+        [200, 1],
+        [200, 1],
+        ['ROLLCALL_CALL_TIMEOUT', 0],
+        ['ROLLCALL_CALL_TIMEOUT', 0],
+      ])
+    }))
+
+  test.each<[string, number, RequestOptions]>([
+    ['calls have hung', 1_990, {}],
+    ['slow calls with a longer deadline', 2_100, { deadlineMs: 60_000 }],
+  ])('a burst of quick calls succeeds after %s', (_, slowMs, options) =>
+    onStage({ ...LIMITED, pool }, async (stage) => {
+      const waitMs = slowMs > LIMITED.deadlineMs ? 1_000 : 10
+      serveIn(stage, (number) => (number < 16 ? slowMs : number === 16 ? waitMs : 10))
+      await callEvery(stage, 2_200, 16, options)
+      const calls = await callEvery(stage, 0, 90)
+      expect(calls.filter(({ end }) => end !== 200)).toEqual([])
+    }),
+  )
+
+  test('a call that has not waited is sent, however long others took', () =>
+    onStage(LIMITED, async (stage) => {
+      serveIn(stage, () => 1_900)
+      expect((await callEvery(stage, 2_000, 3)).map(({ end }) => end)).toEqual([200, 200, 200])
+    }))
+})
+
+test('a slot is given without a pass over the filters of the waiting calls', () =>
+  onStage({ pool }, async (stage) => {
+    const server = stage.serve({ metadata: { tenant: 'shared' } })
+    for (let count = 0; count < 1_000; count++) stage.call({ metadata: { tenant: ['shared', `t${count}`] } })
+    await stage.net.run(0)
+    const takers = vi.spyOn(Selector.prototype, 'takers').mockClear()
+    for (let count = 0; count < 10; count++) await stage.answer(server)
+    expect(takers.mock.calls.length).toBeLessThan(100)
+    expect(numbersAt(server)).toEqual([10])
+  }))
+
+test.each(['close', 'shutdown'] as const)('queued calls and retries finish after registry.%s()', (method) =>
+  onStage({ pool, nodes: 1, retry: { limit: 1, afterMs: 10 } }, async (stage) => {
+    const { net, caller } = stage
+    const server = stage.serve({}, stage.nodes[0])
+    await net.until('it is known', 5_000, () => caller.registry.services().length === 1)
+    await callTimes(stage, 3)
+    await net.settle(caller.registry[method]())
+    stage.call()
+    for (const status of [200, 200, 503, 200]) {
+      await net.until('it has a call', 1_000, () => server.open.size > 0)
+      await stage.answer(server, status)
+    }
+    expect(stage.calls.map(({ end }) => end)).toEqual([200, 200, 200, 'ROLLCALL_CLOSED'])
+    expect(caller.registry.services()).toEqual([])
+  }),
+)
 
 test.each<[RequestOptions, number]>([
   [{}, 2_000],
