@@ -3,7 +3,7 @@ import type { Clock } from '../../base/time/clock.ts'
 import { inBackground } from '../../base/time/system.ts'
 import { sleep } from '../../base/time/waits.ts'
 import { printValue } from '../../base/validation.ts'
-import { warn } from '../../tracker/log/logger.ts'
+import { localNodeOf } from '../../tracker/local-node.ts'
 import { isUserTopic } from '../arguments.ts'
 import { idOf } from '../notes.ts'
 import type { Presence } from '../presence.ts'
@@ -39,6 +39,7 @@ export class Writer {
   readonly #isWanted: TopicFilter
   readonly #rejections: Rejections
   readonly #marks: Marks
+  readonly #warn: (line: string) => void
   readonly #clock: Clock
   /** For the waits that must not keep the process alive. */
   readonly #background: Clock
@@ -66,6 +67,7 @@ export class Writer {
     this.#isWanted = isWanted
     this.#rejections = new Rejections(presence)
     this.#marks = new Marks(presence, table, isWanted, comparePeriodMs)
+    this.#warn = localNodeOf(presence.tracker).warn
     this.#clock = presence.clock
     this.#background = inBackground(presence.clock)
     presence.on('status', ({ topic, key, online, at, since }) => {
@@ -92,7 +94,7 @@ export class Writer {
     if (count === 0) return
     const rows = count === 1 ? '1 row of last seen is' : `${count} rows of last seen are`
     const message = `${rows} not saved: ${this.#failure?.message ?? 'the database has not answered in time'}`
-    warn(this.#presence.tracker, message)
+    this.#warn(message)
     if (this.#presence.listenerCount('problem') > 0)
       this.#presence.reportProblem('', new RollcallError('ROLLCALL_LAST_SEEN_LOST', message))
   }
