@@ -5,7 +5,9 @@ import { Empty, TabIndex } from './parts.tsx'
 
 /** All rows have this height, so the position of each is known without drawing it. */
 const ROW_PX = 44
-/** Rows drawn above and below those that are seen. */
+/** The least height of the head, which covers a part of the rows. */
+const HEAD_PX = 36
+/** Rows drawn above and below those that are seen, once the user scrolls. Before that they would only slow the filter. */
 const SPARE_ROWS = 2
 const PAGE_ROWS = 10
 /** A long table leaves this much of the window for its filter and for what is above that. */
@@ -52,17 +54,18 @@ export function Table<Row>({
   selected,
 }: TableProps<Row>): VNode {
   const { setParams } = usePage()
-  const [firstSeen, setFirstSeen] = useState(0)
+  const [firstSeen, setFirstSeen] = useState<number>()
   const { element, current, hadFocus, ...handlers } = useCurrentRow(rows, keyOf)
   useLayoutEffect(() => {
     const at = selected === undefined ? 0 : rows.findIndex((row) => keyOf(row) === selected)
     if (at > SPARE_ROWS) element.current?.scrollTo({ top: (at - SPARE_ROWS) * ROW_PX })
   }, [])
   const maxHeight = Math.max(MIN_HEIGHT_PX, innerHeight - SURROUNDING_PX)
-  const seenRows = Math.ceil(maxHeight / ROW_PX)
-  const top = Math.max(0, Math.min(firstSeen, rows.length - seenRows))
-  const from = Math.max(0, top - SPARE_ROWS)
-  const to = Math.min(rows.length, top + seenRows + SPARE_ROWS)
+  const seenRows = Math.ceil((maxHeight - HEAD_PX) / ROW_PX)
+  const spareRows = firstSeen === undefined ? 0 : SPARE_ROWS
+  const top = Math.max(0, Math.min(firstSeen ?? 0, rows.length - seenRows))
+  const from = Math.max(0, top - spareRows)
+  const to = Math.min(rows.length, top + seenRows + spareRows)
   const positions = Array.from({ length: to - from }, (_, offset) => from + offset)
   if (current < from) positions.unshift(current)
   else if (current >= to && current < rows.length) positions.push(current)

@@ -158,6 +158,26 @@ describePage('the page can be used', (fixture) => {
     await waitFor(async () => expect(await driver.text('h1:focus')).toBe('hub'))
   })
 
+  test.each([700, 800, 813])(
+    'rows fill a long table in a window of %i px, however far it is scrolled',
+    async (height) => {
+      for (let at = 0; at < 50; at++) fixture().hub.register({ name: `s${at}`, version: '1.0.0' })
+      const { page } = await fixture().open({ viewport: { width: 1280, height } })
+      await page.getByRole('cell').first().waitFor()
+      for (const scrollTop of [0, 43, 500, 10_000, 0]) {
+        const gaps = `{
+        const table = document.querySelector('.table')
+        table.scrollTop = ${scrollTop}
+        const rows = [...table.querySelectorAll('[role=rowgroup] > *')].map((row) => row.getBoundingClientRect())
+        const hasRowAt = (y) => rows.some(({ top, bottom }) => top <= y && y <= bottom)
+        const edges = [table.firstElementChild, table].map((each) => each.getBoundingClientRect().bottom)
+        edges.filter((y) => !hasRowAt(y - 1) && !hasRowAt(y + 0.5))
+      }`
+        await waitFor(async () => expect(await page.evaluate(gaps)).toEqual([]))
+      }
+    },
+  )
+
   test('the next row gets the focus when the row that has it disappears', async () => {
     const { hub } = fixture()
     const [, second] = ['A', 'B', 'C'].map((name) => hub.register({ name, version: '1.0.0' }))
