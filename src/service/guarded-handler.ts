@@ -68,7 +68,7 @@ function fail(response: ServerResponse): void {
     response.destroy()
     return
   }
-  // They describe the answer that was not sent. Only `Connection` is about the connection, and a drain sets it.
+  // They describe the answer that was not sent. Only `Connection` is about the connection. Without it, Node could not announce a close.
   for (const name of response.getHeaderNames()) if (name !== 'connection') response.removeHeader(name)
   try {
     response.writeHead(500, 'Internal Server Error', { 'Content-Length': 0 }).end()

@@ -32,7 +32,7 @@ export function noteService(server: AnyServer, name: string): void {
 
 /** Starts an HTTP server, for whose requests and handlers a stop waits. Rejects with `ROLLCALL_START_FAILED`. */
 export async function startServer(
-  { lifecycle, tracker }: Registry,
+  { clock, lifecycle, tracker }: Registry,
   service: string,
   handler: GuardedHandler,
   probes: Probes | undefined,
@@ -52,22 +52,11 @@ export async function startServer(
     if (running !== undefined) handlers.add(response, running)
   })
   server.keepAliveTimeout = KEEP_ALIVE_MS
-  // Before it listens, because another service may start in the same turn.
-  noteService(server, service)
-  try {
-    await listen?.(port)
-  } catch (cause) {
-    services.delete(server)
-    const [, holder] =
-      [...services].find(([each]) => (each.address() as AddressInfo | null)?.port === port) ?? []
-    const cure =
-      holder === undefined
-        ? 'Choose another one with the option port or the variable PORT'
-        : `The service ${JSON.stringify(holder)} of this process has it, so give each further service the option port`
-    const message = `The server cannot listen at port ${port} (${toError(cause).message}). ${cure}. 0 takes a free port`
-    throw new RollcallError('ROLLCALL_START_FAILED', message, { cause })
-  }
+  const isSimulated = listen === undefined
+  if (!isSimulated) await takePort({ server, listen }, service, port)
   const closer = new ServerCloser(server, {
+    // Real sockets need real time, also under a registry with the clock of a test.
+    ...(isSimulated && { clock }),
     onResponseClose: (response) => handlers.responseClosed(response),
     // Otherwise a caller that has stopped reading would keep the process running for ever.
     sendMs: () => (lifecycle.isClosed ? lifecycle.patienceMs : undefined),
@@ -84,4 +73,23 @@ export async function startServer(
   }
   const remove = lifecycle.drain.add(participant)
   return { server, close: () => void participant.finish().then(remove) }
+}
+
+/** Rejects with `ROLLCALL_START_FAILED`. */
+async function takePort({ server, listen }: Required<Unbound>, service: string, port: number): Promise<void> {
+  // Before it listens, because another service may start in the same turn.
+  noteService(server, service)
+  try {
+    await listen(port)
+  } catch (cause) {
+    services.delete(server)
+    const [, holder] =
+      [...services].find(([each]) => (each.address() as AddressInfo | null)?.port === port) ?? []
+    const cure =
+      holder === undefined
+        ? 'Choose another one with the option port or the variable PORT'
+        : `The service ${JSON.stringify(holder)} of this process has it, so give each further service the option port`
+    const message = `The server cannot listen at port ${port} (${toError(cause).message}). ${cure}. 0 takes a free port`
+    throw new RollcallError('ROLLCALL_START_FAILED', message, { cause })
+  }
 }

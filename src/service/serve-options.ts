@@ -25,6 +25,7 @@ export interface ServeOptions extends WhenReadyOptions {
    * listens on one other IP address and has no `advertise`, that address and loopback. Otherwise all interfaces.
    *
    * With that address and loopback, `maxConnections` and `getConnections` of the server do not count the connections on loopback.
+   * In `node:cluster`, the primary then gets one event `listening` for each address.
    */
   readonly host?: string | undefined
   /** Whether the server answers `/healthz` and `/readyz` itself. Only with a request listener. Default: true. */

@@ -82,7 +82,7 @@ export async function serve<Metadata extends object>(
         port,
       )
     : { server: handler, close: (): void => undefined }
-  if (!isGrpcServer(server) && server.listening) noteService(server, service.name)
+  if (!isOwn && !isGrpcServer(server) && server.listening) noteService(server, service.name)
   const endSearch = registry.local.catchingUp.seedSearch.begin()
   const { lifecycle } = registry
   const isLate = lifecycle.isShutDown

@@ -242,13 +242,15 @@ describe('a stop', () => {
     ['/2000', '200 paid'],
     ['/2000/stream', '200 half paid'],
   ])('waits for the request %s, and not for its idle connection', (path, expected) =>
-    play(slow, async ({ net, billing, call, warnings }) => {
+    play(slow, async ({ net, billing, call, warnings, registration }) => {
       const running = call(path, { method: 'POST' })
       await net.run(100)
-      const ms = await timeOf(net, billing.registry.shutdown({ settleMs: 500, graceMs: 20_000 }))
-      expect([await net.settle(running), warnings]).toEqual([expected, []])
-      expect(ms).toBeGreaterThan(1_900)
-      expect(ms).toBeLessThan(2_900)
+      const after = vi.fn()
+      void billing.registry.shutdown({ settleMs: 500, graceMs: 20_000, after })
+      await net.run(1_900)
+      expect([registration.server!.listening, after.mock.calls.length]).toEqual([false, 0])
+      await net.run(200)
+      expect([await running, warnings, after.mock.calls.length]).toEqual([expected, [], 1])
     }),
   )
 
