@@ -10,6 +10,7 @@ import type { RegistrationHandle } from '../../src/index.ts'
 import { serve } from '../../src/service/index.ts'
 import { cluster, simulate, type SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { keptLog } from '../support/kept-log.ts'
+import { collectAll } from '../tracker/monitors/garbage.ts'
 
 const Billing = { name: 'Billing', version: '2.1.0', timeoutMs: 60_000 }
 const paid = (_, response) => response.end('paid')
@@ -216,7 +217,10 @@ test.each<[string, (stage: Stage) => unknown, string, number]>([
 test('no listener of a request runs after a crash', () => {
   const onClose = vi.fn()
   return play(
-    () => (_, response) => response.on('close', onClose).write('half'),
+    () => (got, response) => {
+      for (const each of [got, got.socket, response]) each.on('close', onClose).on('error', onClose)
+      response.write('half')
+    },
     async ({ net, billing, fetch }) => {
       const body = (await net.settle(fetch())).text().catch(String)
       billing.crash()
@@ -224,6 +228,20 @@ test('no listener of a request runs after a crash', () => {
       expect(onClose).not.toHaveBeenCalled()
     },
   )
+})
+
+test('a simulation that ends with open requests is freed', async () => {
+  let ended: WeakRef<SimulatedNetwork>
+  await play(
+    () => () => undefined,
+    async ({ net, call }) => {
+      ended = new WeakRef(net)
+      void call()
+      await net.run(100)
+    },
+  )
+  await collectAll()
+  expect(ended.deref()).toBeUndefined()
 })
 
 test('a server that has closed refuses connections', () =>

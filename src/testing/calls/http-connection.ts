@@ -21,7 +21,11 @@ export class HttpConnection implements SocketOwner {
     this.#pipes = [near, far]
     this.#agent.createConnection = () => near
     // A node that closes in order leaves its server to finish the open requests.
-    const onStop = (): void => (host.hasCrashed ? socket.close() : undefined)
+    const onStop = (): void => {
+      if (!host.hasCrashed) return
+      socket.close()
+      near.destroy()
+    }
     host.onStop.add(onStop)
     near.on('close', () => {
       void Promise.resolve(this.#responding).then(() => {

@@ -1,6 +1,6 @@
-import type { Server } from 'node:http'
+import type { IncomingMessage, Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { adoptingServer } from '../../base/adopting-server.ts'
+import { adoptingServer, type AdoptingServer } from '../../base/adopting-server.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { SimulatedHttp } from '../../base/simulated-http.ts'
 import { endpointOf } from '../../registry/definition/address.ts'
@@ -29,13 +29,14 @@ export const simulatedHttp = (host: Host, clock: VirtualClock): SimulatedHttp =>
 function listeningServer(host: Host): { readonly server: Server; readonly url: URL } {
   let isOpen = true
   const server = adoptingServer(() => (isOpen = false))
+  const adopt = adopter(server, host)
   const ipOf = ipAddresses(host)
   const url = addServer(host, (socket, caller) => {
     if (!isOpen) return undefined
     const [near, far] = Pipe.pair(host)
     far.remoteAddress = ipOf(caller)
     // A process that stalls learns of the connection later.
-    host.process.clock.setTimer(() => server.adopt(far), 0)
+    host.process.clock.setTimer(() => adopt(far), 0)
     return new HttpConnection(socket, host, near, far)
   })
   const address: AddressInfo = { address: url.hostname, port: Number(url.port), family: 'IPv4' }
@@ -49,6 +50,28 @@ function listeningServer(host: Host): { readonly server: Server; readonly url: U
   // At this event, Node begins to track which connections are idle.
   server.emit('listening')
   return { server, url }
+}
+
+/**
+ * Returns a function that gives a connection to the server. A crash destroys the connection, because its native parser would keep
+ * the whole simulation in memory. No code of a crashed process may run, so the listeners of the handler are removed first.
+ */
+function adopter(server: AdoptingServer, host: Host): (pipe: Pipe) => void {
+  const latest = new WeakMap<object, IncomingMessage>()
+  server.on('request', (request) => latest.set(request.socket, request))
+  return (pipe) => {
+    server.adopt(pipe)
+    const ofServer = pipe.listeners('close') as (() => void)[]
+    const onStop = (): void => {
+      if (!host.hasCrashed) return
+      latest.get(pipe)?.removeAllListeners()
+      pipe.removeAllListeners('close')
+      for (const listener of ofServer) pipe.once('close', listener)
+      pipe.destroy()
+    }
+    host.onStop.add(onStop)
+    pipe.once('close', () => host.onStop.delete(onStop))
+  }
 }
 
 /** Gives each caller an IP address of the range that is reserved for tests of networks. */
