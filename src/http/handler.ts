@@ -19,7 +19,7 @@ export interface HttpHandler extends Disposable {
 
 /**
  * Creates the HTTP API of a registry as a request listener. Without `readToken` or `allowAnyone`, it refuses a read without a
- * token that arrives beyond loopback, or that a proxy has forwarded for another host. Its event streams end when `registry.stopping` aborts.
+ * token that arrives beyond loopback, or that a proxy has forwarded from there. Its event streams end when `registry.stopping` aborts.
  *
  * Throws `ROLLCALL_INVALID_ARGUMENT`, and `ROLLCALL_CLOSED` when the registry is closed.
  *

@@ -6,7 +6,17 @@ import type { ResolvedHttpOptions } from '../options.ts'
 import { HttpError } from '../responses/problem.ts'
 
 /** Who may use a route. `open`: everybody, without a token. */
-export type Access = 'open' | 'read' | 'write' | 'admin'
+type Access = 'open' | 'read' | 'write' | 'admin'
+
+/** What a route demands of its clients. */
+export interface Guard {
+  readonly access: Access
+  /**
+   * When Envoy polls over loopback, it puts another address of its machine into `X-Forwarded-For`, and can send no token. Other
+   * routes do not trust such an address, because behind NAT a stranger may seem to come from it.
+   */
+  readonly isForEnvoy?: boolean
+}
 
 const CHALLENGE = { 'WWW-Authenticate': 'Bearer realm="rollcall"' }
 
@@ -25,11 +35,11 @@ export class Auth {
   }
 
   /** Throws `ROLLCALL_HTTP_UNAUTHORIZED` or `ROLLCALL_HTTP_FORBIDDEN` when the request may not use the route. */
-  check(access: Access, request: IncomingMessage): void {
+  check({ access, isForEnvoy = false }: Guard, request: IncomingMessage): void {
     if (access === 'open') return
     const given = bearerOf(request.headers.authorization)
     if (access === 'read' && this.#read === undefined) {
-      if (this.#allowAnyone || isOnLoopback(request)) return
+      if (this.#allowAnyone || isOnLoopback(request, isForEnvoy)) return
       if (given === undefined)
         throw forbidden(
           'Reads beyond loopback need a token, also through a proxy: set the option readToken, or allowAnyone to let everyone read',
@@ -52,16 +62,14 @@ export class Auth {
   }
 }
 
-/** Whether a request has arrived on loopback, and no proxy says that it comes from another host. */
-function isOnLoopback({ socket: { localAddress }, headers }: IncomingMessage): boolean {
+/** Whether a request has arrived on loopback, and no proxy says that it comes from elsewhere. */
+function isOnLoopback({ socket: { localAddress }, headers }: IncomingMessage, isForEnvoy: boolean): boolean {
   // A connection to a Unix socket has no address, and comes from this machine too.
   if (localAddress !== undefined && !isLoopback(localAddress)) return false
   const clients = CLIENT_HEADERS.flatMap((name) => clientsIn(headers, name)).filter(
     (each) => !isLoopback(each),
   )
-  if (clients.length === 0) return true
-  // When Envoy polls its feed over loopback, it puts another address of its machine into X-Forwarded-For.
-  const own = interfaceAddresses()
+  const own = isForEnvoy ? interfaceAddresses() : []
   return clients.every((client) => own.includes(client))
 }
 

@@ -109,7 +109,7 @@ test.each([
   expect(await outcome('GET /v1/nodes', {}, headers)).toBe(200)
 })
 
-test('Envoy can poll its feed, although it names an address of this machine', async () => {
+test('another address of this machine counts as loopback only in the feed for Envoy, which names one', async () => {
   mockInterfaces()('198.51.100.5', '2001:db8::5')
   await withHandler(async ({ send }) => {
     const statusFor = async (client: string): Promise<number> => {
@@ -119,6 +119,7 @@ test('Envoy can poll its feed, although it names an address of this machine', as
     for (const own of ['198.51.100.5', '::ffff:198.51.100.5', '2001:DB8::5'])
       expect(await statusFor(own)).toBe(200)
     expect(await statusFor('198.51.100.6, 198.51.100.5')).toBe(403)
+    expect((await send('GET /v1/nodes', { headers: { 'x-forwarded-for': '198.51.100.5' } })).status).toBe(403)
   })
 })
 
