@@ -68,6 +68,10 @@ const REGISTRY = {
     ({ registry }) => registry.lookup('S', undefined, { prerelease: 'maybe' as never }),
   ],
   select: withOptions(({ registry }, options) => registry.select('S', undefined, options)),
+  owns: [
+    ({ registry }) => registry.owns('S', undefined, { key: 'k', nonsense: 1 } as never),
+    ({ registry }) => registry.owns('S', undefined, undefined as never),
+  ],
   lookupAll: [
     ...withOptions(({ registry }, options) => registry.lookupAll('S', undefined, options)),
     ({ registry }) => registry.lookupAll('S', undefined, { zone: 'a' } as never),
