@@ -50,6 +50,7 @@ test.each([
   [{ state: 'down' }, ['Old 5']],
   [{ node: 'post-2' }, ['Mail 2']],
   [{ node: 'n2' }, ['Mail 2']],
+  [{ zone: 'eu' }, ['Mail 1']],
   [{ zone: 'eu', version: '2.0.0' }, []],
 ])('the filter %j finds %j', (filter, found) => {
   const shown = filterServices(services, filter)
