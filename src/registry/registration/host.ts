@@ -40,7 +40,6 @@ export interface RegistrationHost<Handle = never> {
 
 export interface RegistrationParts<Handle = never> {
   readonly host: RegistrationHost<Handle>
-  /** It must not keep a monitor of the caller alive: use `secondHandle`. */
   readonly monitor: Monitor
   /** The registration created the monitor, and closes it. */
   readonly owned: boolean

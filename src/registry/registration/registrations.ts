@@ -4,7 +4,7 @@ import { ServerCloser } from '../../base/stop/server-closer.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { HealthOptions, ProbeRun } from '../health/types.ts'
 import { isServer } from '../../tracker/monitors/follow.ts'
-import { Monitor, secondHandle } from '../../tracker/monitors/monitor.ts'
+import { Monitor } from '../../tracker/monitors/monitor.ts'
 import type { Random, Timer } from '../../base/time/clock.ts'
 import { checkMonitor } from '../../tracker/arguments.ts'
 import { argumentError, checkOptions } from '../../base/validation.ts'
@@ -20,10 +20,7 @@ import type { RegistryLog } from '../observers/registry-log.ts'
 import type { Instance, ServiceDefinition, ServiceSpec } from '../api/types.ts'
 
 export interface RegisterOptions {
-  /**
-   * The registration ends when this monitor closes. Keep a reference to it: an open monitor that is garbage collected
-   * closes. Default: a monitor of its own, closed by `unregister`.
-   */
+  /** The registration ends when this monitor closes. Default: a monitor of its own, closed by `unregister`. */
   readonly monitor?: Monitor | undefined
   /**
    * The `net`, `http`, `https` or `http2` server of the service. It must listen already. Unless the service has an address,
@@ -72,8 +69,6 @@ export interface RegistrationsParts extends Pick<
 export class Registrations {
   readonly #parts: RegistrationsParts
   readonly #host: RegistrationHost<RegistrationHandle>
-  // The reference keeps the registrations and their own monitors alive when a caller drops the handle. It does not keep
-  // monitors of callers alive.
   readonly #registrations = new Set<RegistrationHandle>()
   /** The registrations with the option `server`, each with what must happen at its end. */
   readonly #served = new Map<RegistrationHandle, () => void>()
@@ -158,7 +153,7 @@ export class Registrations {
     try {
       const registration = new RegistrationHandle({
         host: this.#host,
-        monitor: monitor === undefined ? (lease ?? new Monitor()) : secondHandle(monitor),
+        monitor: monitor ?? lease ?? new Monitor(),
         owned: monitor === undefined,
         lease,
         definition,
