@@ -39,7 +39,7 @@ import { reportLongWait } from './wait-report.ts'
  * A stop waits for the promise of the handler, also after the response. So a handler starts a stop without awaiting it.
  *
  * A stop is no error. If a drain or a shutdown begins first, it resolves with an ended registration, whose `ready` is false.
- * It first waits for that shutdown, so `after` must not await this function. After a signal, the process has usually ended by then.
+ * It first waits for that shutdown, as a further call of `shutdown` does. After a signal, the process has usually ended by then.
  *
  * It rejects with `ROLLCALL_CLOSED` or `ROLLCALL_MONITOR_CLOSED` if the registration ends in another way, with
  * `ROLLCALL_START_FAILED` if the port is in use, with `ROLLCALL_INVALID_OPTION` for a wrong variable, and as `registry.register` throws.
