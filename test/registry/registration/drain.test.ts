@@ -94,9 +94,10 @@ describe('a drain', () => {
     'with graceMs %i, settles for 100 ms, and longer if the process is blocked for %i ms at their end',
     async (graceMs, stallMs, atMs) => {
       const clock = new VirtualClock()
+      await clock.advance(1_000)
       const node = clock.node()
       const calledAt: number[] = []
-      const options = { graceMs, settleMs: 100, until: () => void calledAt.push(clock.now()) }
+      const options = { graceMs, settleMs: 100, until: () => void calledAt.push(clock.now() - 1_000) }
       void untilDrained(node, options, new AbortController().signal)
       await clock.advance(90)
       node.stall(stallMs)

@@ -159,6 +159,17 @@ test('after an end, the deadline goes with the last proxy', async () => {
   expect(drainCut).not.toHaveBeenCalled()
 })
 
+test('times that are taken back no longer count', async () => {
+  const { clock, drain, events, add, begin } = setUp()
+  add('slow', 60_000)
+  const takeBack = drain.limit({ graceMs: 500, settleMs: 100 })
+  begin()
+  takeBack()
+  expect([drain.leftMs, drain.settleMs]).toEqual([10_000, 1_000])
+  await clock.advance(60_000)
+  expect(events).toEqual(['finish slow at 1000', 'cut slow at 10000', 'over at 10000'])
+})
+
 test('a later deadline of another caller does not cut a proxy again', async () => {
   const { clock, drain, drainCut, add, begin } = setUp()
   add('proxy', 60_000, { isLast: true })
