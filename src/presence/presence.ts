@@ -20,6 +20,7 @@ import { resolvePresenceOptions, type PresenceOptions } from './options.ts'
 import { Presenter } from './presenter.ts'
 import { Responsibility } from './responsibility.ts'
 import { RoomState } from './room-state.ts'
+import { LISTENERS } from './status/office.ts'
 import { StatusReporter, type Status } from './status/reporter.ts'
 import type { Subscriber, Subscriptions } from './subscriptions.ts'
 import type {
@@ -31,6 +32,7 @@ import type {
   PresenceKey,
   PresenceMessage,
   PresenceState,
+  StatusEvent,
 } from './types.ts'
 
 export interface SubscribeOptions {
@@ -43,6 +45,13 @@ export interface SubscribeOptions {
   readonly keys?: Iterable<PresenceKey> | undefined
   /** Holds back the last leave of a key for `graceMs`, so that a reload does not blink. */
   readonly grace?: boolean | undefined
+}
+
+/** @internal The present role of a presence among the writers of one table. */
+export interface ReporterRole {
+  isReporting(): boolean
+  /** As `presence.authoritative`. */
+  isAuthoritative(): boolean
 }
 
 type FieldsIn = { readonly [field: string]: ValueIn | undefined } | { toJSON(): unknown }
@@ -66,7 +75,10 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   readonly #events = new EventQueue()
   readonly #graceMs: number
   readonly #maxMetaBytes: number
-  #reporter: StatusReporter | undefined
+  /** By their audience. */
+  readonly #reporters = new Map<string, StatusReporter>()
+  /** The writers of last seen, by their audience. */
+  readonly #writers = new Map<string, ((status: StatusEvent) => void)[]>()
   #closed = false
 
   /** @internal Use `createPresence`. */
@@ -83,7 +95,8 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
       (topic, error) => this.closed || this.dispatch('problem', { topic, error }),
     )
     this.#state = new RoomState(local, resolved.graceMs, this.#presenter, (event, entries) => {
-      for (const entry of entries) this.#reporter?.changed(entry, event === 'online')
+      for (const reporter of this.#reporters.values())
+        for (const entry of entries) reporter.changed(entry, event === 'online')
       this.#report(event, entries)
     })
     this.#responsibilities = {
@@ -101,13 +114,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     // it too.
     this.off('removeListener', this.#onListenerRemoved).on('removeListener', this.#onListenerRemoved)
     if (event !== 'status') this.#responsibilities[event].claim()
-    else
-      this.#reporter ??= new StatusReporter(
-        this.#local,
-        this.#state.onlineKeys,
-        this.#graceMs,
-        this.#reportStatuses,
-      )
+    else this.#startReporting(LISTENERS, (status) => void this.dispatch('status', status))
   }
 
   /** @internal */
@@ -120,9 +127,21 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     return this.#local.tracker
   }
 
-  /** @internal Whether this is the presence of the cluster that fires `status`. */
-  get isReporter(): boolean {
-    return !this.closed && this.#reporter?.isReporting === true
+  /**
+   * @internal Gives the statuses to a writer of last seen, whenever this presence is the reporter among the writers of that
+   * table. The listener must not throw.
+   */
+  reportTo(table: string, listener: (status: StatusEvent) => void): ReporterRole {
+    const audience = `table ${table}`
+    const writers = this.#writers.getOrInsert(audience, [])
+    writers.push(listener)
+    if (!this.closed) this.#startReporting(audience, (status) => writers.forEach((write) => write(status)))
+    const reporter = (): StatusReporter | undefined =>
+      this.closed ? undefined : this.#reporters.get(audience)
+    return {
+      isReporting: () => reporter()?.isReporting === true,
+      isAuthoritative: () => reporter()?.isAuthoritative === true,
+    }
   }
 
   /** @internal For the writer of last seen, which goes on after `close`. */
@@ -137,14 +156,16 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
 
   /**
    * Whether a table of users may be corrected from `online` now. True only on the node that reports `status`, and only while
-   * it knows all users: it is not behind, cut off or full, and has listened for `downPeriodMs` plus `graceMs`.
+   * it knows all users: it is not behind, cut off or full, and has listened for `downPeriodMs` plus `graceMs`. Without a
+   * listener of `status`, it tells the same about the writer of `recordLastSeen`.
    *
    * So it is false while the node catches up on missed changes, while another node does not answer and is not yet down, and
    * while the node has the option `join` but knows no other node. After the node was isolated or full, it stays false for
    * `downPeriodMs` plus `graceMs`.
    */
   get authoritative(): boolean {
-    return !this.closed && this.#reporter?.isAuthoritative === true
+    const reporter = this.#reporters.get(LISTENERS) ?? this.#reporters.values().next().value
+    return !this.closed && reporter?.isAuthoritative === true
   }
 
   /**
@@ -330,7 +351,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
    * closes with its node. Idempotent.
    */
   close(): void {
-    this.#stopReporting()
+    for (const audience of this.#reporters.keys()) this.#stopReporting(audience)
     if (this.#closed) return
     this.#closed = true
     this.#local.tracker.off('close', this.#onNodeClosed)
@@ -351,23 +372,29 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   }
 
   readonly #onListenerRemoved = (event: string | symbol): void => {
-    if (event === 'status' && this.listenerCount(event) === 0) this.#stopReporting()
+    if (event === 'status' && this.listenerCount(event) === 0) this.#stopReporting(LISTENERS)
     if (event !== 'online' && event !== 'offline') return
     if (this.listenerCount(event) === 0) this.#responsibilities[event].release()
   }
 
-  #stopReporting(): void {
-    const reporter = this.#reporter
-    this.#reporter = undefined
-    reporter?.leave()
+  /** It also delivers after `close` was called. The reporter counts these statuses as reported, so nobody would repeat them. */
+  #startReporting(audience: string, deliver: (status: StatusEvent) => void): void {
+    const options = { graceMs: this.#graceMs, audience }
+    const report = (statuses: readonly Status[]): void =>
+      this.#events.push(() => {
+        for (const { entry, online, since, at } of statuses)
+          deliver({ topic: entry.topic, ...this.#state.metas.rowOf(entry), online, since, at })
+      })
+    this.#reporters.getOrInsertComputed(
+      audience,
+      () => new StatusReporter(this.#local, this.#state.onlineKeys, options, report),
+    )
   }
 
-  /** It also emits after `close` was called. The reporter counts these statuses as reported, so nobody would repeat them. */
-  readonly #reportStatuses = (statuses: readonly Status[]): void => {
-    this.#events.push(() => {
-      for (const { entry, online, since, at } of statuses)
-        this.dispatch('status', { topic: entry.topic, ...this.#state.metas.rowOf(entry), online, since, at })
-    })
+  #stopReporting(audience: string): void {
+    const reporter = this.#reporters.get(audience)
+    this.#reporters.delete(audience)
+    reporter?.leave()
   }
 
   #subscriptionsFor({ grace = false }: SubscribeOptions): Subscriptions {

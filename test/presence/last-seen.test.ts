@@ -8,6 +8,7 @@ import {
   type RecordOptions,
 } from '../../src/presence/postgres/index.ts'
 import type { Row } from '../../src/presence/postgres/table.ts'
+import { StatusReporter } from '../../src/presence/status/reporter.ts'
 import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { keptLog } from '../support/kept-log.ts'
 
@@ -51,7 +52,10 @@ async function setUp(net: SimulatedNetwork, options?: RecordOptions) {
     net.onEnd(() => tab.close())
     return tab
   }
+  const reportTo = vi.spyOn(presence, 'reportTo')
   return {
+    /** Gives the writer a status, as its reporter does. */
+    report: (status: Row): void => reportTo.mock.calls[0][1](status as never),
     node: node!,
     presence,
     pool,
@@ -135,12 +139,11 @@ describe('a rejected row', () => {
 
   test('is tried again by each comparison, at the leave and at the next visit, and reported once a visit', () =>
     simulate({ seed: 1 }, async (net) => {
-      const { pool, presence, rows, problems, enter } = await setUp(net)
+      const { pool, report, rows, problems, enter } = await setUp(net)
       pool.rejects = guests
       const tabs = ['guest1', 'ada', 'guest2'].map((key) => enter(key))
       await net.run(10_000)
       pool.attempts = 0
-      const [report] = presence.listeners('status') as ((status: Row) => void)[]
       report({ topic: 'room', key: 'guest1', online: true, at: 1, since: 1 })
       await net.run(180_000)
       // Three comparisons, each with three statements of its own. Then the batch, the search that fails here, and the two halves.
@@ -271,10 +274,12 @@ describe('a rejected row', () => {
     'is forgotten once its user has left without an event here (authoritative: %s)',
     (isAuthoritative) =>
       simulate({ seed: 1 }, async (net) => {
-        const { pool, presence, rows, enter } = await setUp(net)
-        vi.spyOn(presence, 'authoritative', 'get').mockReturnValue(isAuthoritative)
+        const { pool, report, rows, enter } = await setUp(net)
+        const asked = vi
+          .spyOn(StatusReporter.prototype, 'isAuthoritative', 'get')
+          .mockReturnValue(isAuthoritative)
+        onTestFinished(() => asked.mockRestore())
         pool.rejects = guests
-        const [report] = presence.listeners('status') as ((status: Row) => void)[]
         const join = (key: string) => report({ topic: 'room', key, online: true, at: 1, since: 1 })
         enter('guest who stays')
         join('guest who left')
@@ -452,5 +457,6 @@ test('a wrong argument is named, and starts nothing', () =>
       [() => readLastSeen(pool, 'rollcall/last-seen', []), 'The topic is'],
     ] as const)
       await expect(Promise.resolve().then<unknown>(call)).rejects.toThrow(message)
-    expect([presence.listenerCount('status'), pool.attempts]).toEqual([1, 0])
+    await net.run(1_000)
+    expect([presence.tracker.count('rollcall/presence/status'), pool.attempts]).toEqual([1, 0])
   }))

@@ -25,8 +25,13 @@ async function load(project: string): Promise<Package> {
 }
 
 /** A server that records last seen. `enter` brings a user online, and returns the monitor of the visit. */
-async function startServer(code: Package, pool: Pool) {
-  const tracker = await code.createTracker({ cluster: CLUSTER, broadcastPeriodMs: 50, downPeriodMs: 1_000 })
+async function startServer(code: Package, pool: Pool, join: readonly string[] = []) {
+  const tracker = await code.createTracker({
+    cluster: CLUSTER,
+    join,
+    broadcastPeriodMs: 50,
+    downPeriodMs: 1_000,
+  })
   onTestFinished(() => tracker.close())
   const users = code.createPresence(tracker, { graceMs: 0 })
   const problems: string[] = []
@@ -38,7 +43,7 @@ async function startServer(code: Package, pool: Pool) {
     onTestFinished(() => tab.close())
     return tab
   }
-  return { tracker, enter, problems }
+  return { tracker, users, enter, problems }
 }
 
 async function expectTableToOpen(project: string): Promise<void> {
@@ -71,3 +76,36 @@ testWithRelease(
   },
   WITH_WRITER,
 )
+
+for (const first of ['released', 'present'] as const) {
+  testWithRelease(
+    `its writer shares the cluster and the table, and the ${first} one, which starts and stops first, sets nobody else offline`,
+    async (project, { skip }) => {
+      skip(mustSkip('last seen', missingPostgres))
+      const released = await load(project)
+      const { pool } = await startPostgres()
+      await pool.query(`${released.lastSeenSchema()}
+        CREATE TABLE leaves (key text);
+        CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO leaves VALUES (NEW.key); RETURN NEW; END';
+        CREATE TRIGGER note AFTER INSERT OR UPDATE ON last_seen FOR EACH ROW WHEN (NEW.topic = 'room' AND NOT NEW.online) EXECUTE FUNCTION note()`)
+      const rows = async (text: string) =>
+        (await pool.query<{ key: string }>(text)).rows.map(({ key }) => key)
+      const online = () => rows("SELECT key FROM last_seen WHERE topic = 'room' AND online ORDER BY key")
+
+      const [firstCode, secondCode] = first === 'released' ? [released, PRESENT] : [PRESENT, released]
+      const one = await startServer(firstCode, pool)
+      const other = await startServer(secondCode, pool, one.tracker.addresses)
+      // Each reports without waiting for the other.
+      await expect.poll(() => [one.users.authoritative, other.users.authoritative]).toEqual([true, true])
+      one.enter('ada')
+      other.enter('bob')
+      await expect.poll(online).toEqual(['ada', 'bob'])
+
+      await one.tracker.close()
+      other.enter('cy')
+      await expect.poll(online).toEqual(['bob', 'cy'])
+      expect(await rows('SELECT DISTINCT key FROM leaves')).toEqual(['ada'])
+      expect([...one.problems, ...other.problems]).toEqual([])
+    },
+  )
+}

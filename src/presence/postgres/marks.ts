@@ -3,7 +3,7 @@ import { RollcallError } from '../../base/errors.ts'
 import { inBackground } from '../../base/time/system.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
-import type { Presence } from '../presence.ts'
+import type { Presence, ReporterRole } from '../presence.ts'
 import { COMPARISON, isAboutData, MARK_SLOTS, MAX_MARK_OWNER, type Mark, type Table } from './table.ts'
 import type { TopicFilter } from './topics.ts'
 
@@ -33,6 +33,7 @@ export class Marks {
   /** Time between two calls of `tick`, ms. */
   readonly periodMs: number
   readonly #presence: Presence
+  readonly #role: ReporterRole
   readonly #table: Table
   readonly #isWanted: TopicFilter
   readonly #owner: number
@@ -48,9 +49,16 @@ export class Marks {
   #rejectedUntil = -Infinity
   #hasTicked = true
 
-  constructor(presence: Presence, table: Table, isWanted: TopicFilter, comparePeriodMs: number) {
+  constructor(
+    presence: Presence,
+    role: ReporterRole,
+    table: Table,
+    isWanted: TopicFilter,
+    comparePeriodMs: number,
+  ) {
     this.periodMs = Math.min(comparePeriodMs, RENEW_MS)
     this.#presence = presence
+    this.#role = role
     this.#table = table
     this.#isWanted = isWanted
     const { tracker } = presence
@@ -62,7 +70,7 @@ export class Marks {
 
   /** Whether `refresh` has work. A cluster without users has nothing to protect, and only follows the marks that it has found. */
   get isDue(): boolean {
-    return this.#hasTicked && this.#presence.isReporter && (this.#hasOthers || this.#hasUsers)
+    return this.#hasTicked && this.#role.isReporting() && (this.#hasOthers || this.#hasUsers)
   }
 
   tick(): void {

@@ -6,7 +6,7 @@ import { printValue } from '../../base/validation.ts'
 import { localNodeOf } from '../../tracker/local-node.ts'
 import { isUserTopic } from '../arguments.ts'
 import { idOf } from '../notes.ts'
-import type { Presence } from '../presence.ts'
+import type { Presence, ReporterRole } from '../presence.ts'
 import { Marks } from './marks.ts'
 import { Rejections } from './rejections.ts'
 import { COMPARISON, isAboutData, isLasting, isSameFailure, type Row, type Table } from './table.ts'
@@ -38,6 +38,7 @@ export class Writer {
   readonly #table: Table
   readonly #isWanted: TopicFilter
   readonly #rejections: Rejections
+  readonly #role: ReporterRole
   readonly #marks: Marks
   readonly #warn: (line: string) => void
   readonly #clock: Clock
@@ -66,15 +67,15 @@ export class Writer {
     this.#table = table
     this.#isWanted = isWanted
     this.#rejections = new Rejections(presence)
-    this.#marks = new Marks(presence, table, isWanted, comparePeriodMs)
     this.#warn = localNodeOf(presence.tracker).warn
     this.#clock = presence.clock
     this.#background = inBackground(presence.clock)
-    presence.on('status', ({ topic, key, online, at, since }) => {
+    this.#role = presence.reportTo(table.name, ({ topic, key, online, at, since }) => {
       if (!isWanted(topic)) return
       this.#unsaved.set(idOf({ topic, key }), { topic, key, online, at, since })
       void this.#write()
     })
+    this.#marks = new Marks(presence, this.#role, table, isWanted, comparePeriodMs)
     void this.#compareEvery(comparePeriodMs)
     void this.#markRegularly()
   }
@@ -102,7 +103,7 @@ export class Writer {
   async #compareEvery(periodMs: number): Promise<void> {
     while (!this.#presence.closed) {
       await sleep(this.#background, periodMs)
-      this.#mustCompare = this.#presence.authoritative
+      this.#mustCompare = this.#role.isAuthoritative()
       if (this.#mustCompare) void this.#write()
       // Another server may be the reporter by now, and then this one gets no event of their leaves.
       else this.#rejections.forgetAbsent()
@@ -166,9 +167,8 @@ export class Writer {
   }
 
   async #compare(): Promise<void> {
-    const isAuthoritative = (): boolean => this.#presence.authoritative
     this.#mustCompare = false
-    if (!isAuthoritative()) return
+    if (!this.#role.isAuthoritative()) return
     // The saved time will claim that every online row was true. So the leaves that are still waiting must be saved first.
     for (let left = this.#unsaved.size; left > 0; left -= BATCH_SIZE) await this.#saveBatch()
     await this.#retryLeaves()
@@ -182,7 +182,7 @@ export class Writer {
     const leftOver = wrong.filter((row) => !row.online && !written.has(idOf(row)))
     if (leftOver.length > 0 && (await this.#marks.isShared())) return
     await this.#correct(leftOver)
-    if (rows.length > 0 && isAuthoritative()) await this.#saveTimeOfComparison(at)
+    if (rows.length > 0 && this.#role.isAuthoritative()) await this.#saveTimeOfComparison(at)
   }
 
   /**
@@ -205,7 +205,7 @@ export class Writer {
   async #correct(rows: readonly Row[]): Promise<Set<string>> {
     const due = rows.filter((row) => !this.#unsaved.has(idOf(row)))
     const written = new Set<string>()
-    while (due.length > 0 && this.#presence.authoritative)
+    while (due.length > 0 && this.#role.isAuthoritative())
       for (const id of await this.#save(due.splice(-BATCH_SIZE), true)) written.add(id)
     return written
   }

@@ -27,7 +27,7 @@ export interface Status extends Readonly<KeyState> {
   readonly at: number
 }
 
-/** Keeps the promise of the event `status` while a presence listens to it. PROTOCOL.md has the rules S1 to S7. */
+/** Keeps the promise of the event `status` for one audience, while a presence has a member of it. PROTOCOL.md has the rules S1 to S7. */
 export class StatusReporter {
   readonly #local: PresenceNode
   readonly #keys: OnlineKeys
@@ -57,7 +57,7 @@ export class StatusReporter {
   constructor(
     local: PresenceNode,
     keys: OnlineKeys,
-    graceMs: number,
+    { graceMs, audience }: { readonly graceMs: number; readonly audience: string },
     report: (statuses: readonly Status[]) => void,
   ) {
     this.#local = local
@@ -66,7 +66,7 @@ export class StatusReporter {
     this.#settleMs = local.options.downPeriodMs + graceMs
     this.#times = new KeyTimes(local)
     this.#completeness = new Completeness(local, this.#settleMs)
-    this.#office = new Office(local)
+    this.#office = new Office(local, audience)
     this.#reminders = new Notes(local, NOTE_TOPICS.reminders, this.#settleMs)
     this.#tick = local.clock.setTimer(this.#onTick, TICK_MS)
     for (const entry of keys.all()) this.changed(entry, true)

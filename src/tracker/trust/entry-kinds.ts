@@ -21,7 +21,7 @@ const LIBRARY_TOPICS: readonly string[] = [
   ...Object.values(CLAIM_TOPICS),
   ...Object.values(NOTE_TOPICS),
 ]
-/** Far more than the library writes: 64 levers, a challenge for each administrator, and three claims for each presence. */
+/** Far more than the library writes: 64 levers, a challenge for each administrator, and a few claims for each presence. */
 const LEAST_LIBRARY_ENTRIES = 1_000
 
 export function kindOf(topic: string): EntryKind {

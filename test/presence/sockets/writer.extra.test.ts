@@ -11,6 +11,8 @@ import {
   recordLastSeen,
   type RecordOptions,
 } from '../../../src/presence/postgres/index.ts'
+import { quoted } from '../../../src/presence/postgres/table.ts'
+import { StatusReporter } from '../../../src/presence/status/reporter.ts'
 import { recipe } from '../../embedding/recipes.ts'
 import { lacksHistory, LAST_RELEASE, releasedProject } from '../../released/project.ts'
 import { projectWithPackage } from '../../support/bundled.ts'
@@ -84,8 +86,9 @@ async function setUp({ schema = lastSeenSchema(), graceMs = 0 } = {}) {
 }
 
 const usersOf = (count: number) => Array.from({ length: count }, (_, at) => `u${at}`)
-const nextStatus = (presence: Presence) =>
-  new Promise<StatusEvent>((resolve) => presence.once('status', resolve))
+/** The next status that the writer of a table gets. */
+const nextStatus = (presence: Presence, table?: string) =>
+  new Promise<StatusEvent>((resolve) => void presence.reportTo(quoted(table), resolve))
 
 test('the guide shows the schema', () => {
   expect(recipe('CREATE TABLE')).toBe(lastSeenSchema())
@@ -121,8 +124,9 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
 
   test('ignores a late event, and keeps since at a repeat that knows less', async () => {
     const { presence, record, sql } = await setUp()
+    const reportTo = vi.spyOn(presence, 'reportTo')
     const saved = record(NEVER)
-    const report = presence.listeners('status')[0] as (status: object) => void
+    const report = reportTo.mock.calls[0][1] as (status: object) => void
     const rowAfter = async (online: boolean, since: number, at: number) => {
       report({ topic: 'room', key: 'ada', online, since, at })
       await saved()
@@ -196,7 +200,7 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
     const saved = record({ ...NEVER, table })
     const keys = ["');--", '$$', '\\', 'é']
     enter("bad'", ...keys, 'bad\\')
-    await nextStatus(presence)
+    await nextStatus(presence, table)
     await saved()
     expect([statements.length, problems.length]).toEqual([3, 1])
     expect([...(await readLastSeen(pool, 'room', keys, { table })).keys()].sort()).toEqual(keys.toSorted())
@@ -316,11 +320,12 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
   ])(
     'corrects nothing on a server that is no longer authoritative %s it reads the table',
     async (_, reads) => {
-      const { presence, record, sql, states, statements } = await setUp()
+      const { record, sql, states, statements } = await setUp()
       await sql("INSERT INTO last_seen VALUES ('room', 'elsewhere', true, now(), now())")
       const asked = vi
-        .spyOn(presence, 'authoritative', 'get')
+        .spyOn(StatusReporter.prototype, 'isAuthoritative', 'get')
         .mockImplementation(() => statements.length < reads)
+      onTestFinished(() => asked.mockRestore())
       record(OFTEN)
       await expect.poll(() => asked.mock.calls.length).toBeGreaterThan(6)
       expect([statements.length, await states()]).toEqual([2 * reads, ['elsewhere true']])
@@ -353,7 +358,7 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
       .poll(() => sql('SELECT topic FROM "Chat"."seen""; DROP TABLE x; --" ORDER BY topic'))
       .toEqual([{ topic: 'rollcall/last-seen' }, { topic: 'rollcall/last-seen' }, { topic: 'room' }])
     tab.close()
-    const { since } = await nextStatus(presence)
+    const { since } = await nextStatus(presence, table)
     await saved()
     const keys = [key, key.replace(/.$/, '8')]
     expect(await readLastSeen(pool, 'room', keys, { table })).toEqual(

@@ -1,0 +1,111 @@
+import { expect, test } from 'vitest'
+import { Monitor } from '../../src/index.ts'
+import { createPresence, type Presence } from '../../src/presence/index.ts'
+import { recordLastSeen } from '../../src/presence/postgres/index.ts'
+import type { Row } from '../../src/presence/postgres/table.ts'
+import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
+
+/** `listener`, or the name of a table. */
+type Role = string
+
+/** Starts the roles of each server, a few seconds after those of the one before. */
+async function setUp(net: SimulatedNetwork, roles: readonly (readonly Role[])[]) {
+  const nodes = await cluster(roles.length, { net })
+  const presences = nodes.map(({ tracker }) => createPresence(tracker))
+  /** What each audience was told of users, as `ada true`. */
+  const told = new Map<Role, string[]>()
+  function start(presence: Presence, role: Role): void {
+    const log = told.getOrInsert(role, [])
+    const note = ({ key, online }: Pick<Row, 'key' | 'online'>): void => void log.push(`${key} ${online}`)
+    const query = ({ text, values }: { text: string; values: unknown[] }) => {
+      const rows = text.startsWith('INSERT') ? (JSON.parse(values[0] as string) as Row[]) : []
+      for (const row of rows) if (row.topic === 'room') note(row)
+      return Promise.resolve({ rows })
+    }
+    if (role === 'listener') presence.on('status', note)
+    else recordLastSeen(presence, { query }, { table: role, comparePeriodMs: 3_600_000 })
+  }
+  for (const [at, presence] of presences.entries()) {
+    for (const role of roles[at]) start(presence, role)
+    await net.run(3_000)
+  }
+  return { nodes, presences, told, start }
+}
+
+test.each<Role[][]>([
+  [['listener'], ['last_seen']],
+  [['last_seen'], ['listener']],
+  [['last_seen'], ['other_table']],
+  [['listener'], ['last_seen'], ['listener', 'last_seen']],
+])('each audience gets each status once, if one server has %j and the next has %j', (...roles) =>
+  simulate({ seed: 1 }, async (net) => {
+    const { presences, told } = await setUp(net, roles)
+    for (const presence of presences) {
+      const tab = new Monitor()
+      presence.set(tab, 'room', 'ada')
+      await net.run(5_000)
+      tab.close()
+      await net.run(10_000)
+      expect([...told.values()].map((log) => log.splice(0))).toEqual([
+        ['ada true', 'ada false'],
+        ['ada true', 'ada false'],
+      ])
+    }
+  }),
+)
+
+test('two writers of one presence with the same name of a table both write', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { presences, told } = await setUp(net, [['last_seen', 'last_seen']])
+    presences[0].set(new Monitor(), 'room', 'ada')
+    await net.run(1_000)
+    expect(told.get('last_seen')).toEqual(['ada true', 'ada true'])
+  }))
+
+test('a writer goes on when the listeners of its presence are removed', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { presences, told } = await setUp(net, [['listener', 'last_seen']])
+    presences[0].removeAllListeners('status')
+    presences[0].set(new Monitor(), 'room', 'ada')
+    await net.run(1_000)
+    expect(Object.fromEntries(told)).toEqual({ listener: [], last_seen: ['ada true'] })
+  }))
+
+test('the last writer sets all users offline when it stops, although a listener stays', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { nodes, presences, told } = await setUp(net, [['listener'], ['last_seen']])
+    presences[0].set(new Monitor(), 'room', 'ada')
+    await net.run(5_000)
+    await net.settle(nodes[1].tracker.close())
+    await net.run(60_000)
+    expect(told.get('last_seen')).toEqual(['ada true', 'ada false'])
+    expect(new Set(told.get('listener'))).toEqual(new Set(['ada true']))
+  }))
+
+test('the next writer takes over from one that is killed, although a listener is older', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { nodes, presences, told } = await setUp(net, [['listener'], ['last_seen'], ['last_seen']])
+    presences[1].set(new Monitor(), 'room', 'ada')
+    await net.run(5_000)
+    expect(told.get('last_seen')).toEqual(['ada true'])
+    nodes[1].crash()
+    await net.run(10_000)
+    expect(told.get('last_seen')?.at(-1)).toBe('ada false')
+  }))
+
+test('two servers that are the deputies of each other confirm their users, and then stop writing', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { nodes, presences, told, start } = await setUp(net, [['listener'], ['last_seen']])
+    start(presences[0], 'last_seen')
+    start(presences[1], 'listener')
+    const versions = () => nodes[0].tracker.list('rollcall/presence/status').map(({ version }) => version)
+    for (const round of [1, 2, 3]) {
+      for (const [at, presence] of presences.entries()) presence.set(new Monitor(), 'room', `${round}-${at}`)
+      await net.run(10_000)
+      for (const log of told.values())
+        expect(log.splice(0).sort()).toEqual([`${round}-0 true`, `${round}-1 true`])
+      const settled = versions()
+      await net.run(10_000)
+      expect(versions()).toEqual(settled)
+    }
+  }))
