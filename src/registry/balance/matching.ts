@@ -1,4 +1,4 @@
-import type { Balance, VersionPolicy } from '../api/lookups.ts'
+import type { Balance } from '../api/lookups.ts'
 import type { Instance } from '../api/types.ts'
 
 /** The lookup that chose the instance of a call. Only the instances that it matches are the peers of that one. */
@@ -6,7 +6,7 @@ export interface Matching {
   /** `text` is its requirement. */
   readonly query: {
     readonly text: string | undefined
-    readonly versions: VersionPolicy
+    readonly asksForAll: boolean
     readonly balance: Balance
   }
   /** All instances that it matches now, the highest version first. */

@@ -168,12 +168,12 @@ function siblingsRate(version: Version, member: Member, fault: Fault): number {
 
 /**
  * A lower major has another API, so it takes no calls from a higher one. A 4xx counts only against a lower version, and only if
- * that gets its calls from `safeRollouts`: it may lack a route that callers already use.
+ * the program has not asked for all versions: it may lack a route that callers already use.
  */
 function isComparable(other: Version, own: Version, fault: Fault, { query }: Matching): boolean {
   if (other === own) return false
   const isHigher = compareVersions(other.version, own.version) > 0
-  if (fault === 'rejected') return isHigher && query.versions !== 'all'
+  if (fault === 'rejected') return isHigher && !query.asksForAll
   return isHigher || versionOf(other.version).major === versionOf(own.version).major
 }
 

@@ -40,6 +40,8 @@ export interface Query extends VersionRules {
   readonly schema: MetadataSchema | undefined
   readonly prerelease: PrereleasePolicy | undefined
   readonly versions: VersionPolicy
+  /** The program itself has set `versions: 'all'`. */
+  readonly asksForAll: boolean
   /** The option `minShare`, without its default. */
   readonly givenMinShare: number | undefined
   /** The rules of `acquire`. Undefined if they are those of a plain lookup. */
@@ -212,6 +214,7 @@ export function readQuery(
     schema: schemaOf(service),
     prerelease,
     versions,
+    asksForAll: options.versions === 'all',
     givenMinShare: minShare,
     ...versionRulesOf(balance, versions, minShare, context),
     balance,

@@ -218,6 +218,7 @@ function isSameQuery(query: Query, options: LookupOptions = NO_OPTIONS, context:
     query.prerelease === (options.prerelease ?? context.prerelease) &&
     isSameFilter(query.metadata, options.metadata) &&
     query.versions === (options.versions ?? defaultVersions(options)) &&
+    query.asksForAll === (options.versions === 'all') &&
     query.givenMinShare === options.minShare &&
     query.balance === (options.balance ?? LOOKUP_DEFAULTS.balance) &&
     query.stale === (options.stale ?? defaultStale(options, context)) &&

@@ -95,6 +95,26 @@ describe('hash', () => {
       expect(new Set(homesOf(registry, HASH))).toEqual(new Set([registrations[0].instance.id]))
   })
 
+  test.each([
+    [undefined, 0, 0.1],
+    ['all', 0.4, 0.6],
+  ] as const)(
+    'with versions %s, a lower version that answers only 404 keeps %d to %d of the keys',
+    async (versions, least, most) => {
+      const { registry, registrations, clock } = await setUp([OLD, NEW])
+      const { id } = registrations[0].instance
+      looked(registry, HASH)
+      for (const key of KEYS) {
+        const pick = registry.acquire('Web', OLD, { ...HASH, versions, key })
+        finish(pick, pick.service?.id === id ? 'rejected' : 'ok')
+        await clock.advance(50)
+      }
+      const share = looked(registry, HASH).filter((home) => home === id).length / KEYS.length
+      expect(share).toBeGreaterThanOrEqual(least)
+      expect(share).toBeLessThanOrEqual(most)
+    },
+  )
+
   test('explain follows a key that has moved alone', async () => {
     const { registry, call } = await setUp([OLD, OLD, OLD])
     const [usual] = looked(registry, HASH)
