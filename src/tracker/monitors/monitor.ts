@@ -24,7 +24,6 @@ export interface LeaseOptions {
 /** Another copy of this package cannot read the private field. */
 const STATE = keyOfVersion('Monitor.state')
 const stateOf = (monitor: Monitor): MonitorState => Reflect.get(monitor, STATE) as MonitorState
-let copyHandle: (monitor: Monitor) => Monitor
 
 /**
  * Entries are tied to a monitor. When it closes, they are removed on every node. One monitor can have many entries.
@@ -33,7 +32,7 @@ let copyHandle: (monitor: Monitor) => Monitor
  * Until then its entries stay, whether or not the program keeps a reference to it.
  */
 export class Monitor implements Disposable {
-  #state = new MonitorState()
+  readonly #state = new MonitorState()
 
   static {
     shareClass(this, keyOfVersion('Monitor'))
@@ -42,11 +41,6 @@ export class Monitor implements Disposable {
         return this.#state
       },
     })
-    copyHandle = (monitor) => {
-      const copy = new Monitor()
-      copy.#state = stateOf(monitor)
-      return copy
-    }
   }
 
   /**
@@ -176,9 +170,6 @@ export class Lease extends Monitor {
 
 /** @internal The state of a monitor, for code that ties something to it. */
 export const monitorState = (monitor: Monitor): MonitorState => stateOf(monitor)
-
-/** @internal A second handle on the same state. */
-export const secondHandle = (monitor: Monitor): Monitor => copyHandle(monitor)
 
 /** @internal Throws `ROLLCALL_INVALID_ARGUMENT` if a value that is no `Monitor` looks like one. */
 export function refuseOtherVersion(value: unknown): void {
