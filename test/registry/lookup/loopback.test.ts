@@ -1,4 +1,4 @@
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { thisMachine } from '../../../src/base/machine.ts'
 import { interfaceAddresses, isLocalHost } from '../../../src/base/this-host.ts'
 import type { Json } from '../../../src/core/json.ts'
@@ -150,6 +150,16 @@ describe.runIf(kernel !== '' && namespace !== '')('a container on a bridge', () 
       expect(registry.lookup('Api').ok).toBe(isFound)
       expect(registry.explain('Api')).toMatchObject([{ reason: isFound ? 'returned' : 'bridge' }])
       if (!isFound) expect(registry.whyMissed('Api').join()).toMatch(/another machine.*rollcall\.routed/)
+    })
+  })
+
+  test('is found by a caller that cannot tell its own kernel', () => {
+    Object.assign(thisMachine(), { kernel: undefined })
+    onTestFinished(() => void Object.assign(thisMachine(), { kernel }))
+    return withTwoHosts(async ({ registry, net }, owner) => {
+      owner.registry.register(onBridge({ kernel }))
+      await net.run(5_000)
+      expect(registry.lookup('Api').ok).toBe(true)
     })
   })
 

@@ -52,3 +52,12 @@ test('a name that does not exist is no failure of DNS', async () => {
   await net.run(60_000)
   expect(net.problems).toEqual([expect.stringContaining('ROLLCALL_PEER_UNREACHABLE seeds:7400')])
 })
+
+test('the report for a function names one of its names, and no IP address', async () => {
+  const net = new SeedNetwork({ join: () => ['10.0.0.2:7400', 'one:7400', 'two:7400'] })
+  net.dnsFault = new Promise(() => undefined)
+  await net.run(9_000)
+  expect(net.problems).toEqual([
+    expect.stringContaining('DNS does not answer for one or another name of this seed,'),
+  ])
+})
