@@ -3,7 +3,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
 setFlagsFromString('--expose-gc')
-export const gc = runInNewContext('gc') as () => void
+const gc = runInNewContext('gc') as () => void
 
 /** Collects garbage until the condition holds, but for at most 5 s. */
 export async function collectUntil(condition: () => boolean): Promise<void> {
