@@ -244,6 +244,27 @@ test('a simulation that ends with open requests is freed', async () => {
   expect(ended.deref()).toBeUndefined()
 })
 
+test('the end of its last connection does not end the instance', () =>
+  play(
+    () => (_, response) => response.setHeader('connection', 'close').end('paid'),
+    async ({ net, call, registration }) => {
+      expect([await net.settle(call()), await net.settle(call())]).toEqual(['200 paid', '200 paid'])
+      expect(registration.ready).toBe(true)
+    },
+  ))
+
+test('a connection that arrives in a stall is reset if the server closes first', () => {
+  const handler = vi.fn(paid)
+  return play(
+    () => handler,
+    async ({ net, billing, call, registration }) => {
+      billing.clock.setTimer(() => registration.server!.close(), 1)
+      billing.stall(500)
+      expect([await net.settle(call('/', { method: 'POST' })), handler.mock.calls]).toEqual(['reset', []])
+    },
+  )
+})
+
 test('a server that has closed refuses connections', () =>
   play(
     () => paid,
