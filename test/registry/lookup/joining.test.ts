@@ -95,3 +95,18 @@ test('calls with owner wait for the sync, although the new node has an instance 
     expect(registry.lookupAll('Web')).toHaveLength(1)
     expect(await net.settle(web('/', KEY).then((response) => response.text()))).toBe('a')
   }))
+
+test('a call whose deadline ends the wait fails once, and another call still gets the sync', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const node = await start(net, 'b', 'a')
+    const call = createFetch(node.registry)
+    const patient = call('service://Web').then(async (response) => [
+      await response.text(),
+      node.clock.now() - startedAt < 4_000,
+    ])
+    const startedAt = node.clock.now()
+    const hasty = call('service://Web', { deadlineMs: 100 }).catch((error: unknown) => error)
+    expect(await net.settle(hasty)).toMatchObject({ code: 'ROLLCALL_CALL_NOSERVICE' })
+    serveInMemory((await start(net, 'a')).registry, WEB, () => new Response('a'))
+    expect(await net.settle(patient)).toEqual(['a', true])
+  }))
