@@ -170,7 +170,7 @@ module.exports = {
     ]),
     only('calls/proxy', [
       REGISTRY_API,
-      '^src/registry/lookup/query\\.ts$',
+      '^src/registry/(lookup/query|balance/balancer)\\.ts$',
       '^src/tracker/log/logger\\.ts$',
       '^src/calls/http/',
       '^src/http/(requests/body|responses/(problem|response))\\.ts$',
@@ -179,7 +179,7 @@ module.exports = {
     ]),
     only('calls/grpc', [
       REGISTRY_API,
-      '^src/registry/lookup/query\\.ts$',
+      '^src/registry/(lookup/query|balance/balancer)\\.ts$',
       '^src/http/(requests/query-string|routes/router)\\.ts$',
       '^node_modules/@grpc/grpc-js/',
     ]),
