@@ -4,7 +4,7 @@ import { connect } from 'node:net'
 import { until } from '../test/processes/fleet.ts'
 import { freePort } from '../test/support/free-port.ts'
 
-export interface RunningBroker {
+interface RunningBroker {
   readonly port: number
   readonly pid: number
   end(): Promise<void>

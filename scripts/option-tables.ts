@@ -117,7 +117,8 @@ export const OPTION_TABLES = {
   startRegistry: optionTable(start, DRAIN_DEFAULTS, 'sentence'),
   serve: optionTable(serve, {}, 'paragraph'),
   createClient: optionTable(from('service/client', 'ClientOptions'), {}, 'paragraph'),
-  lookups: optionTable(lookups, LOOKUP_DEFAULTS, 'paragraph'),
+  // The default of `versions` depends on the balance.
+  lookups: optionTable(lookups, { ...LOOKUP_DEFAULTS, versions: undefined }, 'paragraph'),
   call: optionTable(from('calls/http/options', 'RequestOptions'), {}, 'sentence'),
   caller: optionTable(
     from('calls/http/options', 'CallerOptions', 'FetchOptions'),

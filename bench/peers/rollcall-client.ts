@@ -9,7 +9,7 @@ export const openRollcall =
     const registry = await createRegistry({ name, join: seeds, ...options })
     registry.on('service_up', changed)
     registry.on('service_down', changed)
-    // A monitor can have only one instance of a service. Open monitors must be kept.
+    // A monitor can have only one instance of a service.
     const monitors: Monitor[] = []
     const register = (service: string, instance?: number): void => {
       const monitor = new Monitor()

@@ -23,9 +23,8 @@ export const ERROR_CODES = {
   ROLLCALL_WAIT_TIMEOUT: 'No matching instance appeared in time.',
   ROLLCALL_JOIN_TIMEOUT: 'No other node was up within joinTimeoutMs. The node has closed.',
   ROLLCALL_JOIN_FAILED:
-    'A function in the option join threw, did not answer in time, or returned no valid address. Reported by an event, never thrown. The node calls it again.',
-  ROLLCALL_DNS_FAILED:
-    'For 8 s, no name server has answered for a name in the option join. Reported by an event. The node keeps asking.',
+    'A function in the option join threw, did not answer in time, or returned no valid address. Reported by an event. The node calls it again.',
+  ROLLCALL_DNS_FAILED: 'DNS has not answered for a name in the option join for 8 s. Reported by an event.',
   ROLLCALL_START_FAILED: 'The node could not start, for example because its port is in use.',
   ROLLCALL_STACK_MISMATCH: 'The libp2p node consists of packages whose versions do not work together.',
   ROLLCALL_STACK_LIMITS:

@@ -86,7 +86,7 @@ export function addQueryCommands(define: DefineCommand, sendQuery: SendQuery): v
     'stop calling them, and running calls can finish. After --grace-ms the services',
     'are removed. Ctrl-C stops only this command: the drain continues.',
   )
-    .option('--grace-ms <ms>', 'time for running calls to finish. Default 10,000', readMs)
+    .option('--grace-ms <ms>', 'time for running calls to finish. Default 7,000', readMs)
     .option('--settle-ms <ms>', 'time for other nodes to notice. Default 1,000', readMs)
   queryOnRun(drain, ['name'], sendQuery)
 

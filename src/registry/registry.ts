@@ -454,6 +454,8 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
    * to `register`, leaves the cluster, and runs `after`. It also waits for proxies, HTTP servers, registrars and consoles.
    * Calls work until it resolves. Never rejects; an error of `until` is logged. Throws `ROLLCALL_INVALID_ARGUMENT`.
    *
+   * `after` begins at most 1.5 s after `graceMs`. A stop waits for every handler of `serve`, so a handler must not await it.
+   *
    * A registry stops once, so a further call only adds its `until` and `after`, and can shorten the times. The times of
    * `startRegistry` are the defaults. Each call waits for every `after`: for those of other calls at most 10 s, or the longest
    * `graceMs`.
@@ -479,7 +481,9 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
    * Leaves the cluster, ends every registration, and refuses new calls. Idempotent. Never rejects.
    *
    * It then waits for each `after` that was given to `startRegistry` or `shutdown`, for at most 10 s or the longest `graceMs`.
-   * It does not wait during a shutdown. `after` waits for open requests, so answer a request before you await this in its route.
+   * It does not wait during a shutdown. `after` waits up to `graceMs` for open requests and handlers, so a handler must not await this.
+   *
+   * Calls that have begun go on. Until each has its response, lookups still find the instances that this node last knew.
    */
   close(): Promise<void> {
     return this.#parts.lifecycle.close()

@@ -21,10 +21,10 @@ export interface ServeOptions extends WhenReadyOptions {
    */
   readonly port?: number | undefined
   /**
-   * The address that the server listens on. Only with a request listener. Default: loopback if the node listens only there. If the node
-   * listens on one other IP address and has no `advertise`, that address and loopback. Otherwise all interfaces.
+   * The address that the server listens on. Only with a request listener. Default: the node's IP address and loopback, if it
+   * listens on only one and has no `advertise`. Otherwise all interfaces.
    *
-   * With that address and loopback, `maxConnections` and `getConnections` of the server do not count the connections on loopback.
+   * A node that other hosts cannot reach serves only on loopback. With an IP address and loopback, `maxConnections` and `getConnections` of the server do not count the connections on loopback.
    * In `node:cluster`, the primary then gets one event `listening` for each address.
    */
   readonly host?: string | undefined

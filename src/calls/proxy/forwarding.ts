@@ -65,11 +65,6 @@ export class Forwarding implements CallHandler {
     this.#context = context
   }
 
-  /** Whether the client has yet to get the head of its response. */
-  get isWaiting(): boolean {
-    return !this.#response.headersSent
-  }
-
   /** @param isWebSocket - the request asks for an upgrade, and the server has given up its socket */
   start(table: RouteTable, isWebSocket: boolean): void {
     try {

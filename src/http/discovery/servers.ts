@@ -1,5 +1,5 @@
 import { endpointOf, type Endpoint } from '../../registry/definition/address.ts'
-import { divide, isShifted } from '../../registry/balance/lever-shares.ts'
+import { divide, isShifted, withoutZeroShare } from '../../registry/balance/lever-shares.ts'
 import type { Instance } from '../../registry/api/types.ts'
 
 /** An instance as a load balancer needs it. */
@@ -36,11 +36,15 @@ export function serversOf(
 
 /** Replaces the weights, so that each part of a lever `shift` gets its share. */
 function shifted(servers: readonly Server[]): Server[] {
-  return divide(servers, ({ instance }) => instance).flatMap(({ items, share }) => {
-    const total = items.reduce((sum, { weight }) => sum + weight, 0)
-    return items.map((server) => ({
-      ...server,
-      weight: share * (total === 0 ? 1 / items.length : server.weight / total),
-    }))
-  })
+  const wanted = withoutZeroShare(servers, ({ instance }) => instance)
+  const weighted = wanted.filter(({ weight }) => weight > 0)
+  return divide(weighted.length > 0 ? weighted : wanted, ({ instance }) => instance).flatMap(
+    ({ items, share }) => {
+      const total = items.reduce((sum, { weight }) => sum + weight, 0)
+      return items.map((server) => ({
+        ...server,
+        weight: share * (total === 0 ? 1 / items.length : server.weight / total),
+      }))
+    },
+  )
 }

@@ -11,7 +11,8 @@ export interface DrainOptions {
    */
   readonly settleMs?: number | undefined
   /**
-   * Returns or resolves when no call is in flight. Called once. Its signal aborts when `graceMs` have passed.
+   * A function for work that rollcall cannot see, which the drain calls after settling, and awaits. It should resolve when that
+   * work has ended. Called once. Its signal aborts when `graceMs` have passed.
    * Default: waits for the requests of a registered server, or without one for all of `graceMs`.
    */
   readonly until?: ((signal: AbortSignal) => unknown) | undefined

@@ -14,7 +14,7 @@ export function warnWhenAlone(
     const unfinished = describeFirstSync(tracker)
     if (unfinished !== undefined) return `this node has not joined yet: ${unfinished}. ${FIRST_SYNC_ADVICE}`
     const reasons = describeSeeds(tracker.diagnostics().seeds)
-    return `this node is alone, although it was told to join (${reasons}). If other nodes run, check the option join`
+    return `this node is alone, although it was told to join (${reasons}). If other nodes run, fix that failure, or check the option join`
   }
   const check = (): void => {
     if (isAlone()) warn({ kind: 'alone', where: '', text, goesOn: isAlone })

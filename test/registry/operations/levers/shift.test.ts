@@ -143,6 +143,17 @@ test('Traefik and Envoy get the shares as weights', async () => {
   })
 })
 
+test('other tools give weight 0 no share of a shift, as lookups do', async () => {
+  await withNode((node) => {
+    const [canary] = offer(node, '2.0.0', '1.0.0')
+    canary.update({ weight: 0 })
+    shiftVersion(node, '2.0.0', 20)
+    const servers = serversOf(node.registry.lookupAll('Billing'), () => true)
+    expect(servers.map(({ endpoint }) => endpoint.port)).toEqual([2])
+    expect(shares(node, 'version')).toEqual({ '1.0.0': 100 })
+  })
+})
+
 test('the calls that a flaky instance loses stay in its part of the lever', async () => {
   await simulate({ seed: 1 }, async (net) => {
     const [node] = await cluster(1, {
