@@ -24,8 +24,8 @@ export const ERROR_CODES = {
   ROLLCALL_JOIN_TIMEOUT: 'No other node was up within joinTimeoutMs. The node has closed.',
   ROLLCALL_JOIN_FAILED:
     'A function in the option join threw, did not answer in time, or returned no valid address. Reported by an event. The node calls it again.',
-  ROLLCALL_DNS_FAILED: 'DNS has not answered for a name in the option join for 8 s. Reported by an event.',
-  ROLLCALL_START_FAILED: 'The node could not start, for example because its port is in use.',
+  ROLLCALL_DNS_FAILED: 'DNS has not answered for a name in join for 8 s. Reported by an event.',
+  ROLLCALL_START_FAILED: 'The node could not start, perhaps because its port is in use.',
   ROLLCALL_STACK_MISMATCH: 'The libp2p node consists of packages whose versions do not work together.',
   ROLLCALL_STACK_LIMITS:
     'Your own libp2p node lacks limits against malicious members. Reported by an event, never thrown.',
@@ -33,7 +33,7 @@ export const ERROR_CODES = {
   ROLLCALL_STATE_FILE:
     'The state file cannot be read or written, or its content is invalid. Reported by an event, never thrown. The node works without the file.',
   ROLLCALL_IDENTITY_CONFLICT:
-    'Another running process has the same identity. This node closes. If that process only answers at an address of join, an event reports it, and this node goes on.',
+    'Another running process has the same identity, so this node closes. If it only finds that process through join, an event reports it instead.',
   ROLLCALL_PEER_UNREACHABLE:
     'A peer does not answer. Reported by an event. The node keeps trying to connect.',
   ROLLCALL_PEER_REFUSED:
