@@ -170,11 +170,7 @@ module.exports = {
     ]),
     only('calls/proxy', [
       REGISTRY_API,
-<<<<<<< Updated upstream
       '^src/registry/(lookup/query|balance/balancer)\\.ts$',
-=======
-      '^src/registry/(balance/balancer|lookup/query)\\.ts$',
->>>>>>> Stashed changes
       '^src/tracker/log/logger\\.ts$',
       '^src/calls/http/',
       '^src/http/(requests/body|responses/(problem|response))\\.ts$',
@@ -183,11 +179,7 @@ module.exports = {
     ]),
     only('calls/grpc', [
       REGISTRY_API,
-<<<<<<< Updated upstream
       '^src/registry/(lookup/query|balance/balancer)\\.ts$',
-=======
-      '^src/registry/(balance/balancer|lookup/query)\\.ts$',
->>>>>>> Stashed changes
       '^src/http/(requests/query-string|routes/router)\\.ts$',
       '^node_modules/@grpc/grpc-js/',
     ]),
