@@ -11,7 +11,7 @@ export async function burst(): Promise<void> {
     options: { connections: 64 },
     rows: [1_000, 20_000].map((size) => {
       const turn: Row['turn'] = (caller) => caller.ask('burst', size, CALLS)
-      return { name: `in a burst of ${size.toLocaleString('en')}`, warmUp: turn, turn }
+      return { name: `in a burst of ${size.toLocaleString('en')}`, warmUps: CALLS, turn }
     }),
     turns: 1,
   })

@@ -26,11 +26,11 @@ async function measure(work: () => Promise<number>): Promise<Turn> {
   return { calls, cpuMs: (user + system) / 1_000 }
 }
 
-const callWhile = (request: Case, goesOn: (calls: number) => boolean): Promise<Turn> =>
+const callWhile = (request: Case, goesOn: () => boolean): Promise<Turn> =>
   measure(async () => {
     let calls = 0
     const caller = async (): Promise<void> => {
-      for (; goesOn(calls); calls++) await call(request)
+      for (; goesOn(); calls++) await call(request)
     }
     await Promise.all(Array.from({ length: request.callers }, caller))
     return calls
@@ -43,8 +43,6 @@ const commands = {
     await registry.waitFor('web', undefined, { timeoutMs: 60_000 })
     send = await CLIENTS[client](target, registry)
   },
-
-  warmUp: (name: CaseName): Promise<Turn> => callWhile(CASES[name], (calls) => calls < CASES[name].warmUps),
 
   callFor(name: CaseName, ms: number): Promise<Turn> {
     const endAt = performance.now() + ms

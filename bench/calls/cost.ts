@@ -9,8 +9,8 @@ const TURN_MS = 200
 export async function cost(): Promise<void> {
   const rows = (Object.keys(CASES) as CaseName[]).map((name): Row => ({
     name,
-    warmUp: (caller) => caller.ask('warmUp', name),
+    warmUps: CASES[name].warmUps,
     turn: (caller) => caller.ask('callFor', name, TURN_MS),
   }))
-  publish('calls cost', await sideBySide({ clients: Object.keys(CLIENTS) as ClientName[], rows, turns: 3 }))
+  publish('calls cost', await sideBySide({ clients: Object.keys(CLIENTS) as ClientName[], rows, turns: 5 }))
 }

@@ -10,7 +10,8 @@ type Caller = ReturnType<Fleet<CallerCommands>['spawn']>
 
 export interface Row {
   readonly name: string
-  readonly warmUp: (caller: Caller) => Promise<unknown>
+  /** The calls of each client before its turns count. */
+  readonly warmUps: number
   readonly turn: (caller: Caller) => Promise<Turn>
 }
 
@@ -26,13 +27,18 @@ interface Comparison {
 /** Each process optimises its code in its own way, so one for each client is not enough. */
 const RUNS = 3
 
-/** The CPU of each caller for one call, ms. The speed of a machine drifts, so they take turns. */
+/**
+ * The CPU of each caller for one call, ms. The speed of a machine drifts, so they take turns. They warm up in turns too, because
+ * V8 drops the optimised code of a process that has been idle for about ten seconds.
+ */
 async function takeTurns(
   callers: readonly Caller[],
-  { warmUp, turn }: Row,
+  { warmUps, turn }: Row,
   turns: number,
 ): Promise<number[]> {
-  for (const caller of callers) await warmUp(caller)
+  const made = callers.map((caller) => ({ caller, calls: 0 }))
+  while (made.some(({ calls }) => calls < warmUps))
+    for (const each of made) each.calls += (await turn(each.caller)).calls
   const sums = callers.map((caller) => ({ caller, calls: 0, cpuMs: 0 }))
   for (let round = 0; round < turns; round++) {
     for (const sum of sums) {

@@ -17,12 +17,17 @@ import { publish } from '../record/publish.ts'
 import { medianOf } from '../runs.ts'
 import { expectEqual } from '../services.ts'
 
-// The proxy beside its last release, nginx and bare httpxy before the same server. Then a storm.
+// The proxy beside its last release, nginx, httpxy and bare undici before the same server. Then a storm.
 
 const ROUNDS = 3
 /** Of each proxy in Node. Two processes with the same code can differ by a fifth. */
 const PROCESSES = 3
 const STORM_SECONDS = 2
+/**
+ * V8 drops the optimised code of a process that has been idle for about ten seconds, and its next requests cost over twice as much.
+ * So each proxy is measured right after its own warm-up.
+ */
+const WARM_UP_SECONDS = 10
 const UNITS: Readonly<Record<string, number>> = { us: 1, ms: 1_000, s: 1_000_000 }
 
 /** Runs wrk. Throws if a request fails. */
@@ -89,7 +94,8 @@ async function compareStorm(url: string, proxy: Worker, writer: Worker): Promise
   type Sample = Awaited<ReturnType<typeof measure>>
   const calm: Sample[] = []
   const storm: Sample[] = []
-  // This opens the connections, and lets Node compile the code that receives changes.
+  await load(url, 32, WARM_UP_SECONDS)
+  // This lets Node compile the code that receives changes.
   for (let round = 0; round < ROUNDS; round++) await measure(STORM_SECONDS * 1_000)
   for (let round = 0; round < ROUNDS; round++) {
     calm.push(await measure(0))
@@ -108,7 +114,6 @@ async function compareStorm(url: string, proxy: Worker, writer: Worker): Promise
 }
 
 interface Contender {
-  readonly name: string
   readonly url: string
   /** Its process, if that can tell its CPU time. */
   readonly worker?: Worker
@@ -121,18 +126,23 @@ async function measureOnce({ url, worker }: Contender) {
   return { perSecond, cpuUs: ((await cpuUs()) - before) / requests, us: (await load(url, 1)).p50Us }
 }
 
-/** The first one is the server itself, and the last one has the ratios 1. Those with the same name share a row. */
-async function compareProxies(contenders: readonly Contender[]): Promise<void> {
-  for (const { url } of contenders) {
-    const { length } = await (await fetch(url)).text()
-    expectEqual(`the length of the answer of ${url}`, length, CASES['a small GET'].answerBytes)
-    await load(url, 32, 3)
+/** The first one is the server itself, and the last one has the ratios 1. */
+async function compareProxies(
+  starts: Readonly<Record<string, () => Contender | Promise<Contender>>>,
+): Promise<void> {
+  const samples = new Map<string, Awaited<ReturnType<typeof measureOnce>>[]>()
+  for (let count = 0; count < PROCESSES; count++) {
+    for (const [name, start] of Object.entries(starts)) {
+      const contender = await start()
+      const { url, worker } = contender
+      const { length } = await (await fetch(url)).text()
+      expectEqual(`the length of the answer of ${url}`, length, CASES['a small GET'].answerBytes)
+      await load(url, 32, worker === undefined ? 2 : WARM_UP_SECONDS)
+      for (let round = 0; round < ROUNDS; round++)
+        samples.getOrInsert(name, []).push(await measureOnce(contender))
+      await worker?.kill()
+    }
   }
-  const samples = new Map(
-    contenders.map(({ name }) => [name, [] as Awaited<ReturnType<typeof measureOnce>>[]]),
-  )
-  for (let round = 0; round < ROUNDS; round++)
-    for (const contender of contenders) samples.get(contender.name)?.push(await measureOnce(contender))
   const medians = [...samples].map(([name, runs]) => ({
     name,
     perSecond: medianOf(runs, (run) => run.perSecond),
@@ -165,24 +175,18 @@ async function compare(): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'rollcall-nginx-'))
   const nginx = await startNginx(address, folder)
   try {
-    const contenders: Contender[] = [
-      { name: 'no proxy', url: address },
-      { name: 'nginx', url: nginx.url },
-    ]
-    const starts: Readonly<Record<string, (worker: Worker) => Promise<string>>> = {
-      httpxy: (worker) => worker.ask('httpxyProxy', address),
-      [`rollcall ${version}`]: (worker) => worker.ask('rollcallProxy', released, cluster),
-      rollcall: (worker) => worker.ask('rollcallProxy', project, cluster),
+    const inWorker = (start: (worker: Worker) => Promise<string>) => async (): Promise<Contender> => {
+      const worker = workers.spawn()
+      return { url: await start(worker), worker }
     }
-    for (let count = 0; count < PROCESSES; count++) {
-      for (const [name, start] of Object.entries(starts)) {
-        const worker = workers.spawn()
-        contenders.push({ name, url: await start(worker), worker })
-      }
-    }
-    await compareProxies(contenders)
-    // They would share the cores to receive the changes of the storm.
-    for (const { worker } of contenders) await worker?.kill()
+    await compareProxies({
+      'no proxy': () => ({ url: address }),
+      nginx: () => ({ url: nginx.url }),
+      httpxy: inWorker((worker) => worker.ask('httpxyProxy', address)),
+      'bare undici': inWorker((worker) => worker.ask('undiciProxy', address)),
+      [`rollcall ${version}`]: inWorker((worker) => worker.ask('rollcallProxy', released, cluster)),
+      rollcall: inWorker((worker) => worker.ask('rollcallProxy', project, cluster)),
+    })
 
     const proxy = workers.spawn()
     const url = await proxy.ask('rollcallProxy', project, cluster)

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { createServer } from 'node:http'
+import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
 import { createProxyServer } from 'httpxy'
@@ -22,6 +22,12 @@ async function join(project: string, cluster: Cluster) {
   return { registry, address }
 }
 
+async function listen(listener: RequestListener): Promise<string> {
+  const server = createServer(listener)
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+}
+
 const commands = {
   async rollcallProxy(project: string, cluster: Cluster): Promise<string> {
     const { serveProxy } = await importBuilt(project, 'proxy/index')
@@ -37,11 +43,26 @@ const commands = {
 
   async httpxyProxy(target: string): Promise<string> {
     const proxy = createProxyServer({ target, xfwd: true })
-    const server = createServer(
+    return await listen(
       (incoming, response) => void proxy.web(incoming, response).catch(() => response.destroy()),
     )
-    await once(server.listen(0, '127.0.0.1'), 'listening')
-    return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  },
+
+  /** The least that a proxy on undici must do for a GET: no lookup, no time-out, and no header is checked or added. */
+  async undiciProxy(target: string): Promise<string> {
+    const pool = new (await import('undici')).Pool(target)
+    return await listen(({ url: path = '/', rawHeaders: headers }, response) => {
+      pool.dispatch(
+        { path, method: 'GET', headers },
+        {
+          onRequestStart: () => undefined,
+          onResponseStart: (_, status, answered) => void response.writeHead(status, answered),
+          onResponseData: (_, chunk) => void response.write(chunk),
+          onResponseEnd: () => void response.end(),
+          onResponseError: () => void response.destroy(),
+        },
+      )
+    })
   },
 
   /** Registers further instances of `web` at its address. */
