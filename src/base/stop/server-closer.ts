@@ -18,6 +18,10 @@ const SWEEP_MS = 50
 const FIRST_BYTE_MS = 500
 /** A client of HTTP/2 that is silent for so long after the end of its session will not close its side, ms. */
 const LINGER_MS = 1_000
+/** After a longer response, the kernel may still hold a part of it for a client that is blocked. Closing the socket could lose that. */
+const SURELY_SENT_BYTES = 65_536
+/** On a socket of HTTP/2: its `bytesWritten` at its latest request. */
+const WRITTEN_BEFORE = Symbol('bytes written before the request')
 /** Bun before 1.5 counts no bytes, so all connections would look unused. */
 const COUNTS_BYTES = !('bun' in process.versions)
 
@@ -85,8 +89,8 @@ export class ServerCloser implements Participant {
       .on('stream', this.#onStream)
       .on('close', this.#onClose)
     // The first listener for requests makes an HTTP/2 server take over all streams, also those that the program handles itself.
-    if (this.#isHttp2 ? server.listenerCount('request') > 0 : this.#isHttp)
-      server.prependListener('request', this.#onRequest)
+    if (this.#isHttp2 && server.listenerCount('request') === 0) server.on('newListener', this.#onNewListener)
+    else if (this.#isHttp) server.prependListener('request', this.#onRequest)
     // With a listener for this event, a request with `Expect` does not cause `request`. Without one, Node answers by itself.
     if (server.listenerCount('checkContinue') > 0) server.prependListener('checkContinue', this.#onRequest)
   }
@@ -143,8 +147,14 @@ export class ServerCloser implements Participant {
       .off('session', this.#onSession)
       .off('stream', this.#onStream)
       .off('close', this.#onClose)
+      .off('newListener', this.#onNewListener)
       .off('request', this.#onRequest)
       .off('checkContinue', this.#onRequest)
+  }
+
+  readonly #onNewListener = (event: string | symbol): void => {
+    if (event === 'request')
+      this.#server.off('newListener', this.#onNewListener).prependListener('request', this.#onRequest)
   }
 
   #stopListening(): void {
@@ -181,8 +191,10 @@ export class ServerCloser implements Participant {
   }
 
   /** A client that still reads sends window updates. A closed socket would answer them with a reset, which drops unsent data. */
-  #hasLingered({ writableFinished, bytesRead }: Socket, connection: Connection): boolean {
-    if (!this.#isHttp2 || !writableFinished) return false
+  #hasLingered(socket: Socket & { readonly [WRITTEN_BEFORE]?: number }, connection: Connection): boolean {
+    if (!this.#isHttp2 || !socket.writableFinished) return false
+    const { bytesRead, bytesWritten, [WRITTEN_BEFORE]: before = 0 } = socket
+    if (bytesWritten - before > SURELY_SENT_BYTES) return false
     if (connection.heard?.bytes !== bytesRead) connection.heard = { bytes: bytesRead, at: this.#clock.now() }
     return this.#clock.now() - connection.heard.at >= LINGER_MS
   }
@@ -248,7 +260,12 @@ export class ServerCloser implements Participant {
     else session.close()
   }
 
-  readonly #onStream = (stream: ServerHttp2Stream): void => keepWhileOpen(this.#streams, stream)
+  readonly #onStream = (stream: ServerHttp2Stream): void => {
+    keepWhileOpen(this.#streams, stream)
+    // This is a proxy, which passes the property on to the socket.
+    const socket = stream.session?.socket
+    if (socket !== undefined) Reflect.set(socket, WRITTEN_BEFORE, socket.bytesWritten)
+  }
 
   readonly #onClose = (): void => {
     this.#phase = 'closed'
@@ -261,9 +278,11 @@ export class ServerCloser implements Participant {
 const isBeingSent = ({ writableEnded, writableFinished }: ServerResponse): boolean =>
   writableEnded && !writableFinished
 
-/** Node then writes `Connection: close`. After a `setHeader`, it would treat the argument of `writeHead` differently. */
+/** Node then writes `Connection: close`. After a first `setHeader`, it would treat the argument of `writeHead` differently. */
 function askToClose(response: ServerResponse): void {
-  if (!response.headersSent) response.shouldKeepAlive = false
+  if (response.headersSent) return
+  response.shouldKeepAlive = false
+  if (response.hasHeader('connection')) response.setHeader('Connection', 'close')
 }
 
 function keepWhileOpen<Item extends NodeJS.EventEmitter>(items: Set<Item>, item: Item): void {

@@ -92,7 +92,7 @@ describe('a client of HTTP/2 that does not close its side', () => {
     socket.write(SETTINGS)
     const [session] = (await once(server, 'session')) as [http2.Http2Session]
     await once(session, 'remoteSettings')
-    return { ...offered, socket }
+    return { ...offered, server, socket }
   }
 
   test.each([false, true])('does not hold up the stop. TLS: %s', async (isSecure) => {
@@ -110,6 +110,47 @@ describe('a client of HTTP/2 that does not close its side', () => {
     expect(registry.closed).toBe(false)
     await stopped
   })
+
+  test.each([
+    [[250_000], false],
+    [[250_000, 10], true],
+  ])('after responses of %j bytes, is cut off: %s', async (sizes, isCut) => {
+    const { registry, server, socket } = await idleSession(false)
+    // Windows of 16 MB, for each stream and for the connection.
+    socket.write(frame('000006040000000000' + '000401000000' + '000004080000000000' + '01000000'))
+    for (const [index, size] of sizes.entries()) {
+      socket.write(frame(`00000601050000000${2 * index + 1}828684410161`))
+      const [stream] = (await once(server, 'stream')) as [http2.ServerHttp2Stream]
+      await once(stream.end(Buffer.alloc(size)).resume(), 'close')
+    }
+    const stopped = registry.shutdown(QUICK)
+    // Longer than a silent client gets.
+    await (isCut ? stopped : sleep(1_500))
+    expect(registry.closed).toBe(isCut)
+    socket.end()
+    await stopped
+  })
+})
+
+test('a TLS server that gets its listener for request after the registration is drained too', async () => {
+  const server = http2.createSecureServer({ ...(await makeCertificate()), allowHTTP1: true })
+  const { registry, port } = await offer(server)
+  server.on('request', (_, response) => response.end())
+  void registry.shutdown({ ...QUICK, settleMs: 60_000 })
+  const request = https.get({ host, port, rejectUnauthorized: false })
+  const [response] = (await once(request, 'response')) as [http.IncomingMessage]
+  expect(response.resume().headers.connection).toBe('close')
+})
+
+test('a drain closes a connection although the handler has asked to keep it', async () => {
+  const server = http.createServer()
+  const { registry, port } = await offer(server)
+  const answered = fetch(`http://${host}:${port}`)
+  const [, response] = (await once(server, 'request')) as [unknown, http.ServerResponse]
+  response.setHeader('Connection', 'keep-alive')
+  void registry.shutdown({ ...QUICK, settleMs: 60_000 })
+  response.end()
+  expect((await answered).headers.get('connection')).toBe('close')
 })
 
 test('a client of HTTP/2 that pauses in a response gets all of it', async () => {
