@@ -16,7 +16,11 @@ export interface ClientOptions<Service = string>
   extends RequestOptions<Service>, CallerOptions, Pick<FetchOptions, 'fetch'> {
   /** The version requirement. A bare `2.1.0` means any 2.x, and `'*'` any version. Default: the version of the definition. */
   readonly requirement?: string | undefined
-  /** If the definition declares the function of a path, choose only instances that declare it too. Default: true. */
+  /**
+   * If the definition declares the function of a path, choose only instances that declare it too. Default: true.
+   *
+   * The balance `owner` ignores this, because all calls with a key must reach the same instance.
+   */
   readonly matchFunction?: boolean | undefined
   /** How many calls may wait for an instance at the same time. Further ones fail at once. 0: none waits. Default: 1,000. */
   readonly maxWaiting?: number | undefined

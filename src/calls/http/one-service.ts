@@ -32,13 +32,14 @@ export class OneService {
     this.#options = options
   }
 
-  /** Adds the function of the path to the filters, if the definition declares it. */
+  /** Adds the function of the path to the filters, if the definition declares it. With `owner`, that would give a key two owners. */
   planFor(given: CallPlan, path: string): CallPlan {
     const { basePath } = this.#options
     const plan = basePath === '' ? given : { ...given, basePath }
     const { functions } = this.definition
     if (functions === NOTHING || !this.#options.matchFunction || plan.lookup?.function !== undefined)
       return plan
+    if (plan.lookup?.balance === 'owner') return plan
     const fn = functionOfPath(path, basePath)
     return Object.hasOwn(functions, fn) ? { ...plan, lookup: { ...plan.lookup, function: fn } } : plan
   }

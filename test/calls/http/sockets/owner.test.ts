@@ -68,3 +68,13 @@ test('a queued call waits for its owner, although another instance is free', asy
     expect(await text).toBe('owner')
   }
 })
+
+test('a function that only a new version declares does not give a key a second owner', async () => {
+  const registry = await localRegistry()
+  const functions = { 'comment/0': {} }
+  const old = await addServer(registry, says('old'))
+  await addServer(registry, says('new'), { version: '1.1.0', functions })
+  const web = createClient(registry, { name: 'Web', version: '1.1.0', functions }, OPTIONS)
+  const key = keyOf(registry, old.handle.instance.id)
+  expect(await (await web('/comment', { key })).text()).toBe('old')
+})
