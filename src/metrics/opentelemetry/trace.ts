@@ -1,5 +1,6 @@
 import { context, SpanStatusCode, trace, type Span, type Tracer } from '@opentelemetry/api'
 import { checkRegistry } from '../../base/checks.ts'
+import { RollcallError } from '../../base/errors.ts'
 import { subscription, type Subscription } from '../../base/subscription.ts'
 import { argumentError, checkOptions, hasMethods } from '../../base/validation.ts'
 import { LIBRARY_VERSION } from '../../base/version.ts'
@@ -11,7 +12,7 @@ import type { Registry } from '../../registry/registry.ts'
  * spans of its attempts, from OpenTelemetry's instrumentation of undici, are its children. A redirect is a further call.
  *
  * The span ends with the body of the response. It has the status `ERROR` if the call fails, also for lack of an instance, or
- * gets a status from 500 on. A call that the program aborts has no error. The attributes are `service.peer.name`,
+ * gets a status from 500 on. An abort by the program is no error, unless its reason is a `TimeoutError`. The attributes are `service.peer.name`,
  * `http.request.method`, `http.response.status_code`, `error.type`, and `rollcall.instance.version` and `rollcall.node.name` of the
  * last attempt.
  *
@@ -39,8 +40,9 @@ export function traceCalls(
 }
 
 function end(span: Span, { instance, status, error }: CallResult): void {
-  const failure: NodeJS.ErrnoException | undefined = error?.name === 'AbortError' ? undefined : error
-  const kind = typeof failure?.code === 'string' ? failure.code : failure?.name
+  // Any other error comes from the program, which can abort with any value.
+  const failure = error instanceof RollcallError || error?.name === 'TimeoutError' ? error : undefined
+  const kind = failure instanceof RollcallError ? failure.code : failure?.name
   const type = kind ?? (status !== undefined && status >= 500 ? String(status) : undefined)
   span.setAttributes({
     'http.response.status_code': status,

@@ -62,6 +62,7 @@ test.each<[string, (stage: Stage) => unknown, string | undefined]>([
     (stage) => stage.calls[0].aborter.abort(new DOMException('', 'TimeoutError')),
     'TimeoutError',
   ],
+  ['an abort with an error', (stage) => stage.calls[0].aborter.abort(new Error('user left')), undefined],
   ['an abort with null', (stage) => stage.calls[0].aborter.abort(null), undefined],
 ])('the span of a call that ends with %s says so', (name, end, type) =>
   onStage({}, async (stage) => {
