@@ -2,8 +2,8 @@ import type { Duplex } from 'node:stream'
 import type { Dispatcher } from 'undici'
 import { clearTimeout, setTimeout } from '../../base/timers.ts'
 import type { Context } from '../../base/context.ts'
-import { closeOf, type Close } from './connections.ts'
-import type { Http2Request, Sessions } from './http2.ts'
+import { closeOf, type Close, type Connections } from './connections.ts'
+import type { Http2Request } from './http2.ts'
 import { rawHeadersOf } from './legacy-handler.ts'
 
 type Handler = Dispatcher.DispatchHandler
@@ -43,7 +43,7 @@ export class AttemptHandler implements Handler {
   /** Undefined until there is a connection. */
   controller: Controller | undefined
   readonly #caller: Handler
-  readonly #sessions: Sessions | undefined
+  readonly #followHttp2: Connections['followHttp2']
   #http2: Http2Request | undefined
   /** Undefined when the attempt is no longer wanted. */
   #owner: AttemptOwner | undefined
@@ -55,10 +55,10 @@ export class AttemptHandler implements Handler {
   #discardedBytes = 0
   #discardTimer: NodeJS.Timeout | undefined
 
-  constructor(owner: AttemptOwner, caller: Handler, sessions: Sessions | undefined) {
+  constructor(owner: AttemptOwner, caller: Handler, followHttp2: Connections['followHttp2']) {
     this.#owner = owner
     this.#caller = caller
-    this.#sessions = sessions
+    this.#followHttp2 = followHttp2
   }
 
   /** Whether the instance may have got the request. */
@@ -76,7 +76,7 @@ export class AttemptHandler implements Handler {
   onRequestStart(controller: Controller): void {
     this.controller = controller
     if (this.#cancelled !== undefined) controller.abort(this.#cancelled)
-    else this.#http2 = this.#sessions?.follow()
+    else this.#http2 = this.#followHttp2?.()
   }
 
   onResponseStarted(): void {

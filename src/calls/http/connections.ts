@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import type { buildConnector, Dispatcher, Pool } from 'undici'
 import { setImmediate } from '../../base/timers.ts'
 import { currentContext, outsideRequests, type Context } from '../../base/context.ts'
-import { Sessions } from './http2.ts'
+import { Http2Request } from './http2.ts'
 import { undici } from './undici-api.ts'
 
 /**
@@ -37,7 +37,8 @@ export interface Connections {
   dispatch(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean
   /** Closes them after their requests. */
   close(): void
-  readonly sessions?: Sessions | undefined
+  /** Call it in `onRequestStart`. Returns undefined unless the connections use HTTP/2. */
+  readonly followHttp2?: (() => Http2Request | undefined) | undefined
 }
 
 export interface PoolEvents {
@@ -63,14 +64,14 @@ export function openPool(
   options: Pool.Options,
   { drained, unused }: PoolEvents,
 ): Connections {
-  const sessions = new Sessions(unused)
+  let usesHttp2 = false
   const factory: Pool.Options['factory'] = (url, given) => {
     const { connect } = given as { readonly connect: buildConnector.connector }
     const watching: buildConnector.connector = (to, connected) => {
       const writer = [currentContext()]
       outsideRequests(() =>
         connect(to.servername === NAME_OF_ADDRESS ? { ...to, servername: '' } : to, (...result) => {
-          if (result[0] === null) watch(result[1], writer, sessions)
+          if (result[0] === null) usesHttp2 = watch(result[1], writer) || usesHttp2
           else explainRefusal(result[0])
           connected(...result)
         }),
@@ -87,7 +88,7 @@ export function openPool(
   return {
     dispatch: (request, handler) => pool.dispatch(request, handler),
     close: () => pool.close(() => undefined),
-    sessions,
+    followHttp2: () => (usesHttp2 ? new Http2Request(unused) : undefined),
   }
 }
 
@@ -97,21 +98,18 @@ function explainRefusal(error: NodeJS.ErrnoException): void {
     error.message = 'the server refuses HTTP/1.1. If it speaks only HTTP/2, set pool: { allowH2: true }'
 }
 
-/** @param writer - has the context of the call that opened it, until its first write. A mock of sockets finds the caller by that. */
-function watch(
-  socket: Socket & { readonly alpnProtocol?: unknown },
-  writer: Context[],
-  sessions: Sessions,
-): void {
+/**
+ * Returns whether the socket uses HTTP/2.
+ *
+ * @param writer - has the context of the call that opened it, until its first write. A mock of sockets finds the caller by that.
+ */
+function watch(socket: Socket & { readonly alpnProtocol?: unknown }, writer: Context[]): boolean {
   const isHttp2 = socket.alpnProtocol === 'h2'
   socket.on('error', (error: NodeJS.ErrnoException) => {
     if (CLOSED.includes(error.code) && socket.bytesRead > 0) closes.set(error, isHttp2 ? 'abrupt' : 'idle')
   })
-  if (isHttp2) {
-    // HTTP/2 does not write through the methods below, so they would never release the context of the call.
-    writer.pop()
-    sessions.add(socket)
-  }
+  // HTTP/2 does not write through the methods below, so they would never release the context of the call.
+  if (isHttp2) writer.pop()
   for (const method of ['_write', '_writev'] as const) {
     const write = socket[method]?.bind(socket) as ((...args: unknown[]) => void) | undefined
     if (write === undefined) continue
@@ -122,6 +120,7 @@ function watch(
       else context.runInAsyncScope(write, undefined, ...args)
     }
   }
+  return isHttp2
 }
 
 type WriteCallback = (error?: Error | null) => void

@@ -1,7 +1,9 @@
 // What a call needs beyond undici when it uses HTTP/2.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import type { ClientHttp2Stream } from 'node:http2'
-import type { Socket } from 'node:net'
+import type { ClientHttp2Stream, Http2Session } from 'node:http2'
+import { outsideRequests } from '../../base/context.ts'
+import { setDeadline } from '../../base/time/deadline.ts'
+import { backgroundClock } from '../../base/time/system.ts'
 import { queueMicrotask } from '../../base/timers.ts'
 
 /** Node publishes each new stream here, while undici is still sending the request. */
@@ -10,36 +12,21 @@ const CREATED = 'http2.client.stream.created'
 /** The error code ENHANCE_YOUR_CALM (RFC 9113, section 7). */
 const TOO_MUCH_LOAD = 11
 
-/** The HTTP/2 connections of one pool. */
-export class Sessions {
-  readonly #sockets = new Set<Socket>()
-  readonly #replace: () => void
+/** The time that a server has to answer a ping, ms. */
+const PING_MS = 1_000
 
-  /** @param replace - gives later requests a new pool */
-  constructor(replace: () => void) {
-    this.#replace = replace
-  }
+/** Connections with an unanswered ping. */
+const pinged = new WeakSet<Http2Session>()
 
-  add(socket: Socket): void {
-    this.#sockets.add(socket.once('close', () => this.#sockets.delete(socket)))
-  }
-
-  /** Call it in `onRequestStart`. Undefined if the request does not use HTTP/2. */
-  follow(): Http2Request | undefined {
-    return this.#sockets.size === 0 ? undefined : new Http2Request(this.#sockets, this.#replace)
-  }
-}
-
-/** One request over HTTP/2. */
+/** One request over HTTP/2. Create it in `onRequestStart`. */
 export class Http2Request {
   /** Whether the server has reset the stream before the end of the response. undici takes that for the end. */
   isCut = false
-  readonly #bytesBefore: (readonly [Socket, number])[]
   readonly #replace: () => void
   #stream: ClientHttp2Stream | undefined
 
-  constructor(sockets: Iterable<Socket>, replace: () => void) {
-    this.#bytesBefore = Array.from(sockets, (socket) => [socket, socket.bytesRead])
+  /** @param replace - gives later requests new connections */
+  constructor(replace: () => void) {
     this.#replace = replace
     const onCreated = (message: unknown): void => {
       unsubscribe(CREATED, onCreated)
@@ -51,10 +38,19 @@ export class Http2Request {
 
   /**
    * The request is given up without a response. With HTTP/1.1, that closes its connection. Here the connection is replaced if it
-   * has received nothing since the request was sent, because a NAT may have forgotten it. undici would notice that after two minutes.
+   * answers no ping, because a NAT may have forgotten it. undici would notice that after two minutes.
    */
   giveUp(): void {
-    if (this.#bytesBefore.some(([socket, bytes]) => socket.bytesRead === bytes)) this.#replace()
+    const session = this.#stream?.session
+    if (session === undefined || session.destroyed || pinged.has(session)) return
+    pinged.add(session)
+    outsideRequests(() => {
+      const timer = setDeadline(backgroundClock, this.#replace, PING_MS)
+      session.ping(() => {
+        timer.cancel()
+        pinged.delete(session)
+      })
+    })
   }
 
   /**

@@ -108,7 +108,7 @@ export class Pools {
       origin,
       prefix: endpoint.path,
       mayRefuse: (endpoint.scheme === 'https' ? options.allowH2 : options.useH2c) === true,
-      sessions: connections.sessions,
+      followHttp2: connections.followHttp2,
       dispatch(request, handler) {
         const hasRoom = connections.dispatch(request, handler)
         isFull = !hasRoom && slots !== undefined

@@ -4,6 +4,7 @@ import {
   createSecureServer,
   createServer,
   type Http2ServerRequest,
+  type Http2Session,
   type Http2ServerResponse,
   type ServerHttp2Stream,
 } from 'node:http2'
@@ -16,7 +17,7 @@ import {
 } from 'node:net'
 import { gzipSync } from 'node:zlib'
 import { request } from 'undici'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createFetch, dispatcher } from '../../../../src/calls/http/index.ts'
 import { serveProxy } from '../../../../src/calls/proxy/index.ts'
 import { makeCertificate } from '../../../support/certificate.ts'
@@ -184,19 +185,25 @@ describe('a call that is given up', () => {
     await (await call('service://Web')).text()
     forget[0]()
     await expect(call('service://Web', limit())).rejects.toThrow(/time/)
-    expect(await (await call('service://Web', { timeoutMs: 20_000 })).text()).toBe('ok')
+    await expect.poll(async () => await (await call('service://Web', { timeoutMs: 500 })).text()).toBe('ok')
   })
 
-  test('keeps a connection on which others were answered meanwhile', async () => {
-    const { call, sockets } = await setUp((stream, path) => path === '/slow' || ok(stream))
+  test('keeps a connection that answers a ping, and sends one at a time', async () => {
+    const { call, sockets, server } = await setUp((stream, path) => path === '/slow' || ok(stream))
+    const session = once(server, 'session')
     const ask = async () => await (await call('service://Web')).text()
     await ask()
-    const aborter = new AbortController()
-    const slow = call('service://Web/slow', { signal: aborter.signal }).catch(() => undefined)
-    await ask()
-    aborter.abort()
-    await slow
-    await ask()
-    expect(sockets).toHaveLength(1)
+    const onPing = vi.fn()
+    ;((await session)[0] as Http2Session).on('ping', onPing)
+    for (const pings of [1, 2]) {
+      const aborter = new AbortController()
+      const slow = [1, 2, 3].map(() => call('service://Web/slow', { signal: aborter.signal }))
+      await ask()
+      aborter.abort()
+      await Promise.allSettled(slow)
+      await ask()
+      await ask()
+      expect([sockets.length, onPing.mock.calls.length]).toEqual([1, pings])
+    }
   })
 })
