@@ -11,10 +11,10 @@ import type { CallOutcome, LookupError, LookupHit, ServicePick } from '../../reg
 import type { Registry } from '../../registry/registry.ts'
 import type { CallOptions, Instance, ServiceRef } from '../../registry/api/types.ts'
 import { CALL_CHANNELS, CallError, type Attempt, type AttemptEnd, type CallEvent } from './attempts.ts'
-import type { CallTimes } from './call-times.ts'
 import { callOptionsFor, totalMs } from './declared-options.ts'
 import type { OneService } from './one-service.ts'
 import type { CallPlan } from './options.ts'
+import type { QueueCutoff } from './queue-cutoff.ts'
 import { retryAfterMs } from './retry-after.ts'
 import type { RetryBudget } from './retry-budget.ts'
 import type { Slots, Wish } from './slots.ts'
@@ -23,8 +23,7 @@ export interface CallContext {
   readonly registry: Registry
   readonly clock: Clock
   readonly budgetOf: (service: string) => RetryBudget
-  /** Defined if calls may have to wait for a slot. */
-  readonly timesOf: ((service: string) => CallTimes) | undefined
+  readonly cutoffOf: (service: string) => QueueCutoff
   /** Defined for the calls of `createClient`, which wait for an instance. */
   readonly oneService: OneService | undefined
 }
@@ -48,6 +47,8 @@ interface Running {
   readonly instance: Instance
   readonly options: CallOptions
   readonly startedAt: number
+  /** Whether it has waited for a slot. */
+  readonly hasQueued: boolean
   /** Since when it waits for the instance. Infinity while it waits for the source of its body. */
   waitingSince: number
   status: number | undefined
@@ -212,7 +213,8 @@ export class Call {
     const startedAt = this.#now
     if (startedAt >= this.#deadline)
       throw this.#error('ROLLCALL_CALL_TIMEOUT', 'reached its deadline before it was sent')
-    if (this.#queueEndsAt !== undefined && plan.deadlineMs !== undefined) this.#checkTimeLeft(plan.deadlineMs)
+    const hasQueued = this.#queueEndsAt !== undefined
+    if (hasQueued && plan.deadlineMs !== undefined) this.#checkTimeLeft(plan.deadlineMs)
     const options = callOptionsFor(plan, path, hit.service)
     this.#queueEndsAt = undefined
     this.#running = {
@@ -220,6 +222,7 @@ export class Call {
       instance: hit.service,
       options,
       startedAt,
+      hasQueued,
       waitingSince: startedAt,
       status: undefined,
       isExcused: false,
@@ -234,19 +237,13 @@ export class Call {
 
   #checkTimeLeft(deadlineMs: number): void {
     const leftMs = this.#leftMs
-    if (leftMs >= (this.#times?.neededMs(deadlineMs) ?? 0)) return
+    if (!this.#cutoff.refuses(leftMs, deadlineMs, this.#now)) return
     const problem = `was not sent, because its wait for a free connection has left it only ${leftMs} ms`
     throw this.#error('ROLLCALL_CALL_TIMEOUT', `${problem}. ${MORE_ROOM}`)
   }
 
-  /** The running attempt has got what `deadlineMs` waits for, or has timed out. */
-  noteTime(): void {
-    if (this.#running !== undefined && this.#request.plan.deadlineMs !== undefined)
-      this.#times?.add(this.#now - this.#running.startedAt)
-  }
-
-  get #times(): CallTimes | undefined {
-    return this.#context.timesOf?.(nameOf(this.#request.service))
+  get #cutoff(): QueueCutoff {
+    return this.#context.cutoffOf(nameOf(this.#request.service))
   }
 
   /** @param miss - undefined if the lookup finds only instances that this call could not reach */
@@ -457,10 +454,13 @@ export class Call {
 
   #endAttempt(why: AttemptEnd, error?: Error): void {
     if (this.#running === undefined) return
-    const { pick, instance, options, startedAt, waitingSince, status, isExcused } = this.#running
+    const { pick, instance, options, startedAt, hasQueued, waitingSince, status, isExcused } = this.#running
     this.#running = undefined
     const now = this.#now
     const ms = now - startedAt
+    const { deadlineMs } = this.#request.plan
+    if (hasQueued && deadlineMs !== undefined && why === 'timeout' && this.#leftMs <= 1)
+      this.#cutoff.ranOut(ms, deadlineMs, now)
     // If the deadline of the call ends an attempt before the time-out of that attempt, the instance may have answered
     // in time. So that is not reported as its error.
     const hadItsTime = status !== undefined || now - waitingSince >= options.timeoutMs - 1

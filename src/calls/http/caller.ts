@@ -6,7 +6,6 @@ import type { Registry } from '../../registry/registry.ts'
 import type { ServiceRef } from '../../registry/api/types.ts'
 import { nameOf } from '../../registry/lookup/query.ts'
 import { GenerationCache } from '../../registry/versions/generation-cache.ts'
-import { CallTimes } from './call-times.ts'
 import { Call, type CallContext, type CallRequest } from './call.ts'
 import { agentForHosts } from './env-proxy.ts'
 import {
@@ -21,6 +20,7 @@ import { nonEmptyPath } from './links.ts'
 import type { OneService } from './one-service.ts'
 import type { CallPlan, ResolvedCallerOptions } from './options.ts'
 import { Pools } from './pools.ts'
+import { QueueCutoff } from './queue-cutoff.ts'
 import { RetryBudget } from './retry-budget.ts'
 import { tracers, type CallResult } from './tracing.ts'
 import { undici } from './undici-api.ts'
@@ -33,7 +33,7 @@ const isIdempotentMethod = (method: string): boolean =>
 /** A longer body of `fetch` is not kept in memory for a retry. */
 const MAX_REPLAYED_BYTES = 1_048_576
 
-/** Services whose retry budget and times are remembered. */
+/** Services whose retry budget and cutoff are remembered. */
 const MAX_SERVICES = 1_024
 
 function forEachService<Value>(create: () => Value): (service: string) => Value {
@@ -67,9 +67,9 @@ export class Caller {
     undici()
     const clock = (this.clock = registry.clock)
     const budgetOf = forEachService(() => new RetryBudget(options))
-    const timesOf = options.pool.connections ? forEachService(() => new CallTimes()) : undefined
+    const cutoffOf = forEachService(() => new QueueCutoff())
     const { unanswered } = registry.lifecycle
-    this.#context = { registry, clock, budgetOf, timesOf, oneService }
+    this.#context = { registry, clock, budgetOf, cutoffOf, oneService }
     this.#parts = { pools: new Pools(registry, options.pool), clock, unanswered, onEnd: this.#onEnd }
   }
 

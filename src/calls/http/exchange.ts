@@ -215,7 +215,7 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
       return
     }
     this.#target = target
-    const attempt = (this.#attempt = new AttemptHandler(this, this.#handler, target.sessions))
+    const attempt = (this.#attempt = new AttemptHandler(this, this.#handler, target.followHttp2))
     this.#timeOutAt(this.#call.connectDueAt)
     const path = pathAtInstance(given.path, target.prefix)
     // The request needs only the path at the instance, because the pool supplies the origin.
@@ -254,7 +254,6 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
         return
       }
     }
-    call.noteTime()
     attempt?.cancel(new Error('no response came in time'))
     this.failed('timeout')
   }
@@ -274,7 +273,6 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
     }
     this.status = status
     this.#parts.unanswered.remove()
-    if (this.#handler.takesLongBodies === true) this.#call.noteTime()
     this.#hasLength = headers['content-length'] !== undefined
     this.#timeOutAt(this.#handler.takesLongBodies === true ? Infinity : this.#call.bodyDueAt)
     // An instance that refuses an upload with a 4xx may close the connection at once, and so cut off its own answer.
@@ -320,7 +318,6 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
 
   completed(upgradeStatus?: number): void {
     if (upgradeStatus !== undefined) this.#call.answered((this.status = upgradeStatus), undefined)
-    else if (this.#handler.takesLongBodies !== true) this.#call.noteTime()
     this.#end()
   }
 

@@ -219,44 +219,49 @@ describe('with deadlineMs', () => {
     }),
   )
 
-  test('the estimate grows when the deadline ends the calls that were sent', () =>
+  test('the cutoff grows when the instance gets slower', () =>
     onStage(LIMITED, async (stage) => {
       serveIn(stage, () => (stage.net.clock.now() - stage.calls[0].madeAt < 6_000 ? 110 : 500))
       const calls = (await callEvery(stage, 25, 1_200)).slice(800, 1_100)
       expect(calls.filter(({ end }) => end === 200).length).toBeGreaterThanOrEqual(27)
     }))
 
-  test('a call that cannot finish is not sent', () =>
-    onStage({ ...LIMITED, pool }, async (stage) => {
-      serveIn(stage, () => 600)
-      const calls = await callEvery(stage, 0, 5)
-      expect(calls.map(({ end, arrivals }) => [end, arrivals.length])).toEqual([
-        [200, 1],
-        [200, 1],
-        [200, 1],
-        ['ROLLCALL_CALL_TIMEOUT', 0],
-        ['ROLLCALL_CALL_TIMEOUT', 0],
-      ])
-    }))
+  /** The second call is sent with 600 ms left, and runs out of time at 2 s. The third one then takes `thirdMs`. */
+  async function afterOneRanOut(stage: Stage, thirdMs: number) {
+    serveIn(stage, (number) => [1_400, 1_400, thirdMs][number] ?? 10)
+    await callTimes(stage, 2)
+    await stage.net.run(2_001)
+    expect(stage.calls.map(({ end }) => end)).toEqual([200, 'ROLLCALL_CALL_TIMEOUT'])
+  }
 
-  test.each<[string, number, RequestOptions]>([
-    ['calls have hung', 1_990, {}],
-    ['slow calls with a longer deadline', 2_100, { deadlineMs: 60_000 }],
-  ])('a burst of quick calls succeeds after %s', (_, slowMs, options) =>
+  test.each<[string, number, number, number, boolean]>([
+    ['less than twice its time is not sent', 0, 900, 2_000, false],
+    ['more than twice its time is sent', 0, 700, 2_000, true],
+    ['three quarters of its deadline is sent', 0, 200, 1_000, true],
+    ['a shorter deadline than that time is sent', 0, 400, 500, true],
+    ['little time is sent once the overload is over', 2_000, 1_900, 2_000, true],
+  ])('after a queued call has run out of time, one with %s', (_, pauseMs, waitMs, deadlineMs, isSent) =>
     onStage({ ...LIMITED, pool }, async (stage) => {
-      const waitMs = slowMs > LIMITED.deadlineMs ? 1_000 : 10
-      serveIn(stage, (number) => (number < 16 ? slowMs : number === 16 ? waitMs : 10))
-      await callEvery(stage, 2_200, 16, options)
-      const calls = await callEvery(stage, 0, 90)
-      expect(calls.filter(({ end }) => end !== 200)).toEqual([])
+      await afterOneRanOut(stage, waitMs)
+      await stage.net.run(pauseMs)
+      stage.call()
+      const { end, arrivals } = (await callEvery(stage, 0, 1, { deadlineMs }))[0]
+      expect([end, arrivals.length]).toEqual(isSent ? [200, 1] : ['ROLLCALL_CALL_TIMEOUT', 0])
     }),
   )
 
-  test('a call that has not waited is sent, however long others took', () =>
-    onStage(LIMITED, async (stage) => {
-      serveIn(stage, () => 1_900)
-      expect((await callEvery(stage, 2_000, 3)).map(({ end }) => end)).toEqual([200, 200, 200])
-    }))
+  test.each<[string, number[]]>([
+    ['slow calls', [700, 700]],
+    ['a call that hangs after a short wait', [100, 9_000]],
+  ])('quick calls are sent behind %s', (_, times) =>
+    onStage({ ...LIMITED, pool }, async (stage) => {
+      serveIn(stage, (number) => times[number] ?? 5)
+      await callTimes(stage, 2)
+      await stage.net.run(400)
+      const calls = await callEvery(stage, 0, 20)
+      expect(calls.map(({ end }) => end)).toEqual(Array(20).fill(200))
+    }),
+  )
 })
 
 test('a slot is given without a pass over the filters of the waiting calls', () =>
