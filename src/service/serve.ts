@@ -23,7 +23,7 @@ import { reportLongWait } from './wait-report.ts'
  * rollout stalls at a process that cannot work.
  *
  * Until its node first has the entries of the cluster, or counts as the first, the instance is `starting` with the reason
- * `joining`, and gets no calls. Its probes run meanwhile.
+ * `joining`, and gets no calls from other nodes. Its probes run meanwhile.
  *
  * For a request listener, such as an Express app, it starts a server that ends with the registration. That server answers
  * `/healthz` with 200 while the registry is open. It answers `/readyz` with 200 once this function has resolved, for as long as

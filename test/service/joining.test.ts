@@ -14,6 +14,10 @@ const start = (net: SimulatedNetwork, name: string, seeds: string[]) =>
 const stateAt = ({ registry }: SimNode) =>
   registry.services().map(({ state, reason }) => (reason === undefined ? state : `${state} (${reason})`))
 
+/** As other nodes would see it. */
+const publishedBy = ({ tracker }: SimNode) => tracker.list('$service').map(({ meta }) => meta)
+const HELD = { state: 'starting', reason: 'joining' }
+
 /** A new node, to which its seed sends the entries of many users over a slow link. */
 async function joinSlowly(net: SimulatedNetwork, bytesPerSecond: number) {
   const [seed, holder] = await cluster(2, { net })
@@ -45,9 +49,10 @@ test('it waits for them for 30 s at most', () =>
     serve(node.registry, Billing, paid).catch(() => undefined)
     await net.until('it has met a node', 30_000, () => node.events('node_up').length > 0)
     await net.run(29_900)
-    expect(stateAt(node)).toEqual(['starting (joining)'])
+    expect(publishedBy(node)).toMatchObject([HELD])
     await net.run(200)
-    expect([stateAt(node), node.tracker.list('users').length < USERS]).toEqual([['ready'], true])
+    expect(publishedBy(node)[0]).not.toHaveProperty('state')
+    expect(node.tracker.list('users').length).toBeLessThan(USERS)
   }))
 
 test('its probes run meanwhile, and the first node of a cluster stays ready when it meets another', () =>
@@ -56,13 +61,28 @@ test('its probes run meanwhile, and the first node of a cluster stays ready when
     const check = vi.fn(() => true)
     const serving = serve(first.registry, Billing, paid, { health: { readiness: check } })
     await net.run(9_000)
-    expect([stateAt(first), check.mock.calls.length]).toEqual([['starting (joining)'], 1])
+    expect([publishedBy(first), check.mock.calls.length]).toMatchObject([[HELD], 1])
     await net.settle(serving, 2_000)
     const changed = vi.fn()
     first.registry.on('service_changed', changed)
     const second = await start(net, 'b', ['a', 'b'])
     await net.settle(second.registry.waitFor('Billing'))
     expect(changed).not.toHaveBeenCalled()
+  }))
+
+test('its own process can call it meanwhile, and hears of no change at the end', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const first = await start(net, 'a', ['a', 'b'])
+    const serving = serve(first.registry, Billing, paid)
+    const answer = createClient(first.registry, Billing)('/').then((response) => response.text())
+    expect(await net.settle(answer, 500)).toBe('paid')
+    expect([publishedBy(first), stateAt(first)]).toMatchObject([[HELD], ['ready']])
+    const changed = vi.fn()
+    first.registry.on('service_changed', changed)
+    const registration = await net.settle(serving)
+    expect(changed).not.toHaveBeenCalled()
+    registration.update({ state: 'starting', reason: 'joining' })
+    expect(stateAt(first)).toEqual(['starting (joining)'])
   }))
 
 test('a state other than ready is shown as it is, and register does not wait', () =>

@@ -32,11 +32,14 @@ export const hostsIn = (multiaddrs: readonly string[]): string[] =>
  * @param own - the addresses that this node advertises
  */
 export function onOtherHosts(nodes: readonly NodeInfo[], own: readonly string[]): NodeInfo[] {
+  const isForeign = hasForeignAddress(own)
+  return nodes.filter(({ status, addresses }) => status === 'up' && isForeign(addresses))
+}
+
+/** Returns a function that says whether one of the addresses of a node does not belong to this host. */
+export function hasForeignAddress(own: readonly string[]): (theirs: readonly string[]) => boolean {
   const here = new Set([...hostsIn(own), ...interfaceAddresses()])
-  return nodes.filter(
-    ({ status, addresses }) =>
-      status === 'up' && hostsIn(addresses).some((host) => !here.has(host) && !isLocalHost(host)),
-  )
+  return (theirs) => hostsIn(theirs).some((host) => !here.has(host) && !isLocalHost(host))
 }
 
 /**

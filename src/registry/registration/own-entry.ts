@@ -9,8 +9,8 @@ import { SERVICE_TOPIC, toInstance, type ServiceMeta } from '../definition/insta
 import { FIELD_FAULTS } from '../definition/validation.ts'
 import type { RegistrationParts } from './host.ts'
 
-/** The state of an instance of `serve` whose node lacks the entries of the cluster. Its handler would read an empty replica. */
-const JOINING = { state: 'starting', reason: 'joining' } as const
+/** For an instance of `serve` whose node lacks the entries of the cluster. Its handler would read an empty replica. See `ownView`. */
+const JOINING = { state: 'starting', reason: 'joining', isHeld: true } as const
 
 /** The entry of one registration in the tracker. It writes the definition, with the state that the health decides. */
 export class OwnEntry {
@@ -149,8 +149,8 @@ export class OwnEntry {
     const { host, registeredAt } = this.#parts
     checkMetadata(definition)
     const shown = this.#withHealth(definition)
-    const isHeld = this.#isJoining && shown.state === 'ready'
-    return toMeta(isHeld ? { ...shown, ...JOINING } : shown, host.zone, registeredAt)
+    const meta = toMeta(shown, host.zone, registeredAt)
+    return this.#isJoining && shown.state === 'ready' ? { ...meta, ...JOINING } : meta
   }
 
   /** A state set by probes, by hand or by a drain overrides that of the definition. */

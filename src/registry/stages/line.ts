@@ -5,13 +5,14 @@ import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
 import type { LeverMark } from '../api/levers.ts'
 import type { Authorize } from '../api/types.ts'
 import { isAddedByLever, SERVICE_TOPIC, type ServiceEntry } from '../definition/instance.ts'
-import { isPlainlyOtherHost } from '../definition/local-addresses.ts'
+import { hasForeignAddress, isPlainlyOtherHost } from '../definition/local-addresses.ts'
 import { groupByNode, type ServiceChange } from '../state/service-changes.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import type { Observer, OutlierStep, Step } from '../state/steps.ts'
 import type { Authorizer } from './authorizer.ts'
 import { HeldDiffs } from './held-diffs.ts'
 import { InterfaceWatch } from './interface-watch.ts'
+import { ownView } from './own-view.ts'
 import { validate } from './validate.ts'
 
 /** The stage before the index. It replaces what owners wrote by what readers see. The levers implement it. */
@@ -161,13 +162,13 @@ export class Line {
   }
 
   #pass(diff: Diff): void {
-    const { authorizer, overrides, index } = this.#parts
+    const { tracker, authorizer, overrides, index } = this.#parts
     const { node, joins, updates, reason, reasons } = diff
     const facts = updates.findLast(({ entry }) => isOfNode(entry))?.entry ?? joins.findLast(isOfNode)
     const placed = facts === undefined ? [] : this.#placeAfterFactsOf(node)
     if (facts !== undefined) index.name(node, facts.key)
 
-    const valid = validate(diff)
+    const valid = validate(node === tracker.id ? ownView(diff) : diff)
     const authorized = authorizer.review(node, valid)
     const shown = overrides.review(authorized)
     const steps = index.apply(new Map([[node, shown]]), { by: 'owner', reason, reasons })
@@ -250,11 +251,16 @@ export class Line {
     return index.place(node, isOther)
   }
 
-  /** This machine has other addresses, so some nodes may turn out to be on it. The end of a hold reads all nodes anyway. */
+  /**
+   * This machine has other addresses, so some nodes may turn out to be on it. It must have all addresses of such a node, because each
+   * host gains 172.17.0.1 when a container starts. The end of a hold reads all nodes anyway.
+   */
   #placeAgain(): void {
-    const { index, tracker } = this.#parts
+    const { index, tracker, nodeInfo } = this.#parts
     const others = this.#isHeld ? [] : [...index.nodes.onOtherHosts.keys()]
-    this.#tell([...others.flatMap((node) => this.#place(node)), ...index.reviewAddresses(tracker.id)])
+    const isForeign = hasForeignAddress(tracker.addresses)
+    const here = others.filter((node) => !isForeign(nodeInfo(node)?.addresses ?? []))
+    this.#tell([...here.flatMap((node) => this.#place(node)), ...index.reviewAddresses(tracker.id)])
   }
 
   #suspect(node: NodeId): Step[] {

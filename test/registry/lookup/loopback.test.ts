@@ -106,6 +106,17 @@ test('an instance of the same host appears once its interface has a carrier, als
   })
 })
 
+test('a container that starts here does not show the instances of another host with Docker', () => {
+  const setInterfaces = mockInterfaces()
+  return withTwoHosts(async ({ registry, net }, owner) => {
+    moveTo(owner, THERE, BRIDGE)
+    await net.run(10_000)
+    setInterfaces('172.17.0.1')
+    await net.run(10_000)
+    expect(registry.lookup('Web').ok).toBe(false)
+  })
+})
+
 test('a carrier that comes during a freeze counts after it', () => {
   const setInterfaces = mockInterfaces()
   return withTwoHosts(async ({ registry, net }) => {
