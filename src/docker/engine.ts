@@ -9,6 +9,7 @@ import { isRecord } from '../base/validation.ts'
 import type { Timer } from '../base/time/clock.ts'
 import { setDeadline } from '../base/time/deadline.ts'
 import { backgroundClock } from '../base/time/system.ts'
+import { sleep } from '../base/time/waits.ts'
 import type { EngineAddress } from './engine-address.ts'
 
 /** The fields of an inspection that the registrar reads. Docker and Podman leave out different ones, or send null. */
@@ -88,6 +89,8 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
 
 /** Networks whose description is remembered. Compose makes a new one for each start of a project. */
 const MAX_NETWORKS = 1_000
+/** How long an inspection waits for the description of a network after one has failed, ms. A later one gets the answer. */
+const IMPATIENT_MS = 250
 
 const filter = (filters: object): string => `filters=${encodeURIComponent(JSON.stringify(filters))}`
 
@@ -99,6 +102,7 @@ export class Engine {
   #version = ''
   /** By the id of a network. Each is described once for each connection. */
   readonly #networks = new BoundedMap<string, Promise<unknown>>(MAX_NETWORKS)
+  #hasDescriptionFailed = false
   #isOnThisMachine = false
 
   constructor(address: EngineAddress, timeoutMs = REQUEST_TIMEOUT_MS) {
@@ -110,6 +114,7 @@ export class Engine {
   async connect(signal: AbortSignal): Promise<Connection> {
     let status: number | undefined
     this.#networks.clear()
+    this.#hasDescriptionFailed = false
     for (const version of await this.#versions(signal)) {
       this.#version = version
       const info = await this.#read('/info', signal, PATH_REFUSED)
@@ -161,11 +166,13 @@ export class Engine {
 
   /** Undefined if the engine does not tell. A refusal, as by a filter, is final. After another failure, the next call asks again. */
   #describeNetwork(id: string, signal: AbortSignal): Promise<unknown> {
-    return this.#networks.getOrInsertComputed(id, () =>
-      this.#read(`/networks/${encodeURIComponent(id)}`, signal, PATH_REFUSED).catch(
-        () => void this.#networks.delete(id),
-      ),
+    const answer = this.#networks.getOrInsertComputed(id, () =>
+      this.#read(`/networks/${encodeURIComponent(id)}`, signal, PATH_REFUSED).catch(() => {
+        this.#hasDescriptionFailed = true
+        this.#networks.delete(id)
+      }),
     )
+    return this.#hasDescriptionFailed ? Promise.race([answer, sleep(backgroundClock, IMPATIENT_MS)]) : answer
   }
 
   /** Whether the containers of the engine run on the kernel of this process. False in a doubtful case. */

@@ -70,6 +70,17 @@ test('a stall of this process does not count against the engine', async () => {
   expect(await inspection).toMatchObject({ Id: 'c1' })
 })
 
+test('an engine that is silent about a network delays only the first inspection', async () => {
+  const { fake, engine, signal } = await setUp(2_000)
+  fake.ignoresNetworks = true
+  await engine.connect(signal)
+  await engine.inspect('c1', signal)
+  await engine.inspect('c1', signal)
+  // The second request for the network is still open, so there is no third one.
+  await engine.inspect('c1', signal)
+  expect(fake.requests.filter((request) => request.includes('/networks/'))).toHaveLength(2)
+})
+
 test('an engine that refuses to describe a network is asked once for each connection', async () => {
   const { fake, engine, signal } = await setUp()
   const task = containerWith({ ...WEB, 'com.docker.swarm.task.id': 'a1' })

@@ -23,6 +23,8 @@ export class FakeEngine {
   readonly broken = new Set<string>()
   /** While it is set, answers to inspections wait here. They describe the moment of the request. */
   held: (() => void)[] | undefined
+  /** While it is true, a request for a network gets no answer. */
+  ignoresNetworks = false
   readonly #streams = new Set<ServerResponse>()
 
   /** Returns its address. */
@@ -68,6 +70,7 @@ export class FakeEngine {
     ]
     const send = (body: unknown): void =>
       void response.writeHead(body === undefined ? 404 : 200).end(JSON.stringify(body))
+    if (this.ignoresNetworks && path.startsWith('/networks/')) return
     if (refusal !== undefined) response.writeHead(refusal).end()
     else if (path === '/_ping')
       response.writeHead(200, this.version === undefined ? {} : { 'Api-Version': this.version }).end('OK')
