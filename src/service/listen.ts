@@ -14,7 +14,8 @@ export interface Unbound {
   readonly listen?: (port: number) => Promise<unknown>
 }
 
-const LOOPBACK = ['127.0.0.1', '::1']
+/** Debian gives the name of the host the second address. */
+const LOOPBACK = ['127.0.0.1', '127.0.1.1', '::1']
 /** A machine may lack one version of IP. */
 const NO_SUCH_ADDRESS = ['EADDRNOTAVAIL', 'EAFNOSUPPORT', 'EPROTONOSUPPORT']
 /** A port that is free at one address is rarely in use at another. */

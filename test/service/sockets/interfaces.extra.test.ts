@@ -95,6 +95,26 @@ describe.skipIf(mustSkip('serve on a private interface is skipped', why))(
       ])
     })
 
+    test('maxConnections counts the connections at all addresses', async () => {
+      const body = `
+      const { server } = await offer({ port: 3000 })
+      server.maxConnections = 2
+      const sockets = []
+      for (const host of ['127.0.1.1', '${PRIVATE}']) {
+        sockets.push(connect(3000, host))
+        await once(server, 'connection')
+      }
+      const dropped = []
+      for (const host of ['127.0.0.1', '${PRIVATE}']) {
+        connect(3000, host).resume()
+        dropped.push((await once(server, 'drop'))[0].localAddress)
+      }
+      const count = await new Promise((resolve) => server.getConnections((_, open) => resolve(open)))
+      for (const socket of sockets) socket.destroy()
+      return [count, ...dropped]`
+      expect(await onHost({ listen }, body)).toEqual([2, '127.0.0.1', PRIVATE])
+    })
+
     test('a stop waits for a request on loopback', async () => {
       const body = `
       const { server } = await offer({ port: 3000 }, () => undefined)
