@@ -7,6 +7,7 @@ import type { Engine } from './engine.ts'
 import { MonitoredEntries } from './monitors/monitored-entries.ts'
 import type { Monitor } from './monitors/monitor.ts'
 import { URGENT_META_BYTES, type ResolvedTrackerOptions } from './options.ts'
+import { CLAIM_TOPICS } from './trust/entry-kinds.ts'
 
 /** Checks the writes of the program, and ties each entry to its monitor. `Tracker` documents the methods. */
 export class LocalWrites {
@@ -28,7 +29,9 @@ export class LocalWrites {
   track(monitor: Monitor, topic: string, key: string, meta: unknown): number {
     this.#checkOpen()
     checkEntryKey(monitor, topic, key, this.#options.maxKeyBytes)
-    const copy = copyMeta(meta, this.#options.maxMetaBytes)
+    // A low `maxMetaBytes` must not stop the reports of statuses.
+    const spareBytes = topic === CLAIM_TOPICS.status ? URGENT_META_BYTES : 0
+    const copy = copyMeta(meta, this.#options.maxMetaBytes + spareBytes)
     // Copying the meta may have run getters of the caller, which may have closed the tracker or the monitor.
     this.#checkOpen()
     if (monitor.closed)

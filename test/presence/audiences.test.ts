@@ -9,8 +9,8 @@ import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/inde
 type Role = string
 
 /** Starts the roles of each server, a few seconds after those of the one before. */
-async function setUp(net: SimulatedNetwork, roles: readonly (readonly Role[])[]) {
-  const nodes = await cluster(roles.length, { net })
+async function setUp(net: SimulatedNetwork, roles: readonly (readonly Role[])[], options = {}) {
+  const nodes = await cluster(roles.length, { net, ...options })
   const presences = nodes.map(({ tracker }) => createPresence(tracker))
   /** What each audience was told of users, as `ada true`. */
   const told = new Map<Role, string[]>()
@@ -53,6 +53,14 @@ test.each<Role[][]>([
     }
   }),
 )
+
+test('a low maxMetaBytes does not stop a writer', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { presences, told } = await setUp(net, [['last_seen'], ['last_seen']], { maxMetaBytes: 64 })
+    presences[0].set(new Monitor(), 'room', 'ada')
+    await net.run(5_000)
+    expect(told.get('last_seen')).toEqual(['ada true'])
+  }))
 
 test('two writers of one presence with the same name of a table both write', () =>
   simulate({ seed: 1 }, async (net) => {
