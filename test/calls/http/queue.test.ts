@@ -245,8 +245,9 @@ describe('with deadlineMs', () => {
       await afterOneRanOut(stage, waitMs)
       await stage.net.run(pauseMs)
       stage.call()
-      const { end, arrivals } = (await callEvery(stage, 0, 1, { deadlineMs }))[0]
-      expect([end, arrivals.length]).toEqual(isSent ? [200, 1] : ['ROLLCALL_CALL_TIMEOUT', 0])
+      const [call] = await callEvery(stage, 0, 1, { deadlineMs })
+      expect(call.end).toBe(isSent ? 200 : 'ROLLCALL_CALL_TIMEOUT')
+      expect(call.arrivals).toHaveLength(isSent ? 1 : 0)
     }),
   )
 
