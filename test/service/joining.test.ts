@@ -85,6 +85,17 @@ test('its own process can call it meanwhile, and hears of no change at the end',
     expect(stateAt(first)).toEqual(['starting (joining)'])
   }))
 
+test('its own process sees a change of its state meanwhile', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const first = await start(net, 'a', ['a', 'b'])
+    const check = vi.fn(() => true)
+    serve(first.registry, Billing, paid, { health: { readiness: { check, periodMs: 100 } } }).catch(() => 0)
+    await net.run(1_000)
+    check.mockReturnValue(false)
+    await net.run(2_000)
+    expect(first.registry.services()).toMatchObject([{ state: 'unready' }])
+  }))
+
 test('a state other than ready is shown as it is, and register does not wait', () =>
   simulate({ seed: 1 }, async (net) => {
     const node = await start(net, 'a', ['nobody'])

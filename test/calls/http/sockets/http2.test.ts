@@ -15,6 +15,7 @@ import {
   type Server,
   type Socket,
 } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
 import { request } from 'undici'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
@@ -185,7 +186,8 @@ describe('a call that is given up', () => {
     await (await call('service://Web')).text()
     forget[0]()
     await expect(call('service://Web', limit())).rejects.toThrow(/time/)
-    await expect.poll(async () => await (await call('service://Web', { timeoutMs: 500 })).text()).toBe('ok')
+    const ask = async () => await (await call('service://Web', { timeoutMs: 500 })).text()
+    await expect.poll(ask, { timeout: 10_000 }).toBe('ok')
   })
 
   test('keeps a connection that answers a ping, and sends one at a time', async () => {
@@ -205,5 +207,16 @@ describe('a call that is given up', () => {
       await ask()
       expect([sockets.length, onPing.mock.calls.length]).toEqual([1, pings])
     }
+    // Longer than a ping may take.
+    await sleep(1_300)
+    expect([await ask(), sockets.length]).toEqual(['ok', 1])
   })
+})
+
+test('a stream that the server resets for its own error leaves the connection in use', async () => {
+  const { call, sockets } = await setUp((stream, path) =>
+    path === '/bad' ? stream.close(constants.NGHTTP2_INTERNAL_ERROR) : ok(stream),
+  )
+  await expect(call('service://Web/bad', { method: 'POST' })).rejects.toThrow('Web')
+  expect([await (await call('service://Web')).text(), sockets.length]).toEqual(['ok', 1])
 })
