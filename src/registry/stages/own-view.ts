@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from 'node:util'
 import { isRecord } from '../../base/validation.ts'
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
@@ -13,7 +12,8 @@ export function ownView(diff: Diff): Diff {
   const { joins, updates, leaves } = diff
   const shown = updates.flatMap((update) => {
     const [entry, previous] = [unheld(update.entry), unheld(update.previous)]
-    const onlyEndsHold = previous !== update.previous && isDeepStrictEqual(entry.meta, previous.meta)
+    const onlyEndsHold =
+      previous !== update.previous && JSON.stringify(entry.meta) === JSON.stringify(previous.meta)
     return onlyEndsHold ? [] : { ...update, entry, previous }
   })
   return { ...diff, joins: joins.map(unheld), updates: shown, leaves: leaves.map(unheld) }
