@@ -1,11 +1,9 @@
-import { brokenPromises } from './judge.ts'
-import { play, type Outcome } from './play.ts'
-import { drawStory, type Story } from './story.ts'
+import { brokenPromises, differences } from './judge.ts'
+import { play } from './play.ts'
+import { drawStory } from './story.ts'
 
 /** A story waits most of its time. */
 const AT_ONCE = 3
-/** A stop that takes so much longer is clearly slower, ms. */
-const MARGIN_MS = 1_500
 
 /**
  * Plays random stops on two built packages. Prints each story that breaks a promise on `after`, or is worse there, and a
@@ -41,16 +39,4 @@ export async function compareStops(options: {
     `Of ${seeds.length} stops, ${counts.broken} break a promise (the release: ${counts.brokenBefore}), and ${counts.worse} are worse.`,
   )
   return counts.broken + counts.worse === 0
-}
-
-/** What has changed for a story that the release got right. */
-function differences(story: Story, released: Outcome, now: Outcome): string[] {
-  // With two stops, or as PID 1, chance decides how the process ends.
-  const hasOneEnd = story.stops.length === 1 && !story.isPid1
-  return [
-    ...(hasOneEnd && now.end !== released.end ? [`it ended with ${now.end}, not ${released.end}`] : []),
-    ...(now.stopMs > released.stopMs + MARGIN_MS
-      ? [`it took ${Math.round(now.stopMs)} ms, not ${Math.round(released.stopMs)}`]
-      : []),
-  ]
 }

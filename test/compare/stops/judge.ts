@@ -4,6 +4,8 @@ import { HANDLERS, isSignal, type Story, type Way } from './story.ts'
 const GOING_AWAY = '1001'
 /** How long after `graceMs` the function `after` begins at the latest. */
 const LEAVE_MS = 1_500
+/** A stop that takes so much longer is clearly slower, ms. */
+const MARGIN_MS = 1_500
 const ANSWERED = ['request', 'own-server', 'download', 'http2', 'grpc', 'proxy']
 
 /** The promises that an outcome breaks, each with its case. They are those of `docs/stopping.md`. */
@@ -72,4 +74,16 @@ function endsOf({ stops, isPid1 }: Story): (string | number)[] {
     if (stop.way === 'handler' || !isSignal(stop)) return 0
     return isPid1 ? ['SIGINT', 0, 130] : 'SIGINT'
   })
+}
+
+/** What has changed for a story that the release got right. */
+export function differences(story: Story, released: Outcome, now: Outcome): string[] {
+  // With two stops, or as PID 1, chance decides how the process ends.
+  const hasOneEnd = story.stops.length === 1 && !story.isPid1
+  return [
+    ...(hasOneEnd && now.end !== released.end ? [`it ended with ${now.end}, not ${released.end}`] : []),
+    ...(now.stopMs > released.wallMs + MARGIN_MS
+      ? [`it took ${Math.round(now.stopMs)} ms, not ${Math.round(released.wallMs)}`]
+      : []),
+  ]
 }

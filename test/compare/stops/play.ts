@@ -23,6 +23,8 @@ export interface Outcome {
   readonly end: string | number
   /** From the first stop to the end of the process, without the waits for a CPU. */
   readonly stopMs: number
+  /** The same with those waits. A timer runs on during them, so an idle machine would need between the two. */
+  readonly wallMs: number
   /** How each piece of work has ended for its client. */
   readonly results: Readonly<Partial<Record<Work, string>>>
   /** The states in which another node has seen the service that was registered during the stop. */
@@ -52,7 +54,7 @@ export async function play(story: Story, folder: string): Promise<Outcome> {
   const line = await program.says(first!.at!)
   const clients = await beginWork(story, line, program.says, mayFinish.promise)
   await sleep(first!.delayMs)
-  const elapsedMs = startStopwatch()
+  const [stoppedAt, elapsedMs] = [performance.now(), startStopwatch()]
   program.stop(first!.way)
   mayFinish.resolve(sleep(story.workMs).then(() => program.send('finish')))
   if (second !== undefined)
@@ -60,7 +62,7 @@ export async function play(story: Story, folder: string): Promise<Outcome> {
       program.stop(second.way),
     )
   const end = await program.ended
-  const stopMs = elapsedMs()
+  const [stopMs, wallMs] = [elapsedMs(), performance.now() - stoppedAt]
   const results = Object.fromEntries(
     await Promise.all(clients.map(async ([work, result]) => [work, await result] as const)),
   )
@@ -69,6 +71,7 @@ export async function play(story: Story, folder: string): Promise<Outcome> {
     errors: await program.errors,
     end,
     stopMs,
+    wallMs,
     results,
     lateStates: backend.lateStates,
   }
