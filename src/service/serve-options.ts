@@ -24,8 +24,8 @@ export interface ServeOptions extends WhenReadyOptions {
    * The address that the server listens on. Only with a request listener. Default: the node's IP address and loopback, if it
    * listens on only one and has no `advertise`. Otherwise all interfaces.
    *
-   * A node that other hosts cannot reach serves only on loopback. With an IP address and loopback, `maxConnections` and `getConnections` of the server do not count the connections on loopback.
-   * In `node:cluster`, the primary then gets one event `listening` for each address.
+   * A node that other hosts cannot reach serves only on loopback. With an IP address and loopback, the primary of
+   * `node:cluster` gets one event `listening` for each address.
    */
   readonly host?: string | undefined
   /** Whether the server answers `/healthz` and `/readyz` itself. Only with a request listener. Default: true. */
