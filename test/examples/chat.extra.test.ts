@@ -96,7 +96,7 @@ test.skipIf(skipReason)('in a rolling restart, the pages move on, and nobody see
 })
 
 test('with 1,000 idle pages, the server stops within 3 s, and each gets a close frame', async () => {
-  const { url, stop } = await startServer()
+  const { url, stop, run } = await startServer()
   const codes: Promise<unknown[]>[] = []
   for (let batch = 0; batch < 10; batch++) {
     const pages = Array.from({ length: 100 }, (_, at) => new WebSocket(`${url}/?user=${batch}-${at}`))
@@ -104,8 +104,8 @@ test('with 1,000 idle pages, the server stops within 3 s, and each gets a close 
     await Promise.all(pages.map((page) => once(page, 'open')))
   }
   const elapsedMs = startStopwatch()
-  await stop()
-  expect(elapsedMs()).toBeLessThan(3_000)
+  const [stopMs] = await Promise.all([run.exit().then(elapsedMs), stop()])
+  expect(stopMs).toBeLessThan(3_000)
   expect(new Set((await Promise.all(codes)).map(([code]) => code))).toEqual(new Set([1001]))
 })
 

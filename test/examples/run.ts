@@ -93,9 +93,14 @@ export class Run {
     return find()!
   }
 
+  /** Waits until the example itself has ended. The system may take seconds more to remove a child that it has left. */
+  exit(): Promise<void> {
+    return this.#until('it has ended', () => this.#end !== undefined, DEADLINE_MS)
+  }
+
   /** Waits until the example and all its processes have ended. */
   async end(): Promise<End> {
-    await this.#until('it has ended', () => this.#end !== undefined, DEADLINE_MS)
+    await this.exit()
     await this.#until('no process is left', () => !this.#isAnyLeft(), SOON_MS)
     await this.#until('its output is read', () => this.#isRead, SOON_MS)
     return this.#end!
