@@ -1,5 +1,5 @@
 import type { createFetch } from '../../../src/calls/http/index.ts'
-import type { Balance, Registry } from '../../../src/index.ts'
+import type { LookupOptions, Registry } from '../../../src/index.ts'
 import type { VirtualClock } from '../../../src/testing/index.ts'
 import type { Fault } from './faults.ts'
 
@@ -25,7 +25,7 @@ interface Errand {
 export interface Setup {
   readonly registry: Registry
   readonly clock: VirtualClock
-  readonly balance: Balance | undefined
+  readonly lookup: Pick<LookupOptions, 'balance' | 'versions'>
   readonly habits: readonly Fault['client'][]
   /** Gives a call to the server at this place. */
   readonly reach: (server: number, path: string) => Reply
@@ -34,10 +34,10 @@ export interface Setup {
 export type Client = (errand: Errand) => Promise<End>
 
 /** The client of rollcall. */
-export function realClient(create: typeof createFetch, { registry, clock, balance, habits }: Setup): Client {
+export function realClient(create: typeof createFetch, { registry, clock, lookup, habits }: Setup): Client {
   const limitMs = habits.includes('has a time limit of its own') ? TIMEOUT_MS : Infinity
   const timeoutMs = limitMs === Infinity ? TIMEOUT_MS : 2 * TIMEOUT_MS
-  const fetch = create(registry, { requirement: '^1.0.0', balance, timeoutMs })
+  const fetch = create(registry, { requirement: '^1.0.0', ...lookup, timeoutMs })
   return async ({ path, key, leavesMs }) => {
     const abortMs = Math.min(leavesMs, limitMs)
     const aborter = abortMs === Infinity ? undefined : new AbortController()
@@ -56,8 +56,8 @@ export function realClient(create: typeof createFetch, { registry, clock, balanc
 }
 
 /** A client of a user's own. It uses `acquire`, and reports only errors. */
-export function pickingClient({ registry, clock, balance, reach }: Setup): Client {
-  const selector = registry.select('Web', '^1.0.0', { balance })
+export function pickingClient({ registry, clock, lookup, reach }: Setup): Client {
+  const selector = registry.select('Web', '^1.0.0', lookup)
   return async ({ path, key, leavesMs }) => {
     const pick = selector.acquire(key)
     const { ms, status } = reach(Number(pick.service?.metadata['server']), path)

@@ -38,6 +38,12 @@ export async function play(
   day: number,
 ): Promise<number> {
   const { seed, old, balance } = fleet
+  // Without safe rollouts, no call leaves a broken version. So both releases must use the same ones, and with `hash` that is
+  // the default only from 0.12.0 on.
+  const lookup = {
+    balance,
+    ...(balance === 'hash' && safeRollouts === false && { versions: 'all' as const }),
+  }
   const faults = faultsOf(fleet)
   const habits = faults.map(({ client }) => client)
   const bigShare = faults.find(({ hasBigUser }) => hasBigUser)?.share ?? 0
@@ -69,7 +75,7 @@ export async function play(
       registries.every((registry) => registry.services().length === servers.length),
     )
     const clients = registries.map((registry) => {
-      const setup = { registry, clock, balance, habits, reach }
+      const setup = { registry, clock, lookup, habits, reach }
       const picks = habits.includes('reports only errors')
       return picks ? pickingClient(setup) : realClient(code.createFetch, setup)
     })
