@@ -24,7 +24,14 @@ test.each([
     socket.pipe(inner).pipe(socket)
   })
   const urlOf = ({ handle }: TestServer) => `http://${handle.instance.address}`
-  const all = { NODE_USE_ENV_PROXY: '', http_proxy: urlOf(proxy), no_proxy: '', NO_PROXY: '', ...env }
+  const given = { NODE_USE_ENV_PROXY: '', NODE_OPTIONS: '', no_proxy: '', ...env }
+  const all = {
+    ...given,
+    NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} ${given.NODE_OPTIONS}`,
+    http_proxy: urlOf(proxy),
+    // On Windows, both spellings are one variable.
+    NO_PROXY: given.no_proxy,
+  }
   expect(await runScript('env-proxy', [urlOf(other)], all)).toEqual({
     node: way,
     other: way,

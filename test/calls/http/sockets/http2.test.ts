@@ -15,6 +15,7 @@ import {
   type Server,
   type Socket,
 } from 'node:net'
+import { addAbortSignal } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
 import { request } from 'undici'
@@ -130,7 +131,8 @@ describe('a response whose reader has paused', () => {
 
 test.each<[string, (stream: ServerHttp2Stream) => void]>([
   ['destroy', (stream) => stream.destroy()],
-  ['CANCEL', (stream) => stream.close(constants.NGHTTP2_CANCEL)],
+  // After `close(NGHTTP2_CANCEL)`, Node may send a normal end instead, as it does on Windows.
+  ['CANCEL', (stream) => addAbortSignal(AbortSignal.abort(), stream)],
   ['an error', (stream) => stream.destroy(new Error('broken'))],
 ])('a body that the server ends with %s fails', async (_, cut) => {
   let open!: ServerHttp2Stream

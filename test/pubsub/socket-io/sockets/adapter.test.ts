@@ -6,6 +6,7 @@ import { createPubSub } from '../../../../src/pubsub/index.ts'
 import { createAdapter } from '../../../../src/pubsub/socket-io/index.ts'
 import { Fleet } from '../../../processes/fleet.ts'
 import { CLUSTER } from '../../../support/cluster-name.ts'
+import { onUnix } from '../../../support/systems.ts'
 import type { ChildCommands } from './child.ts'
 import { startSite } from './site.ts'
 
@@ -277,7 +278,7 @@ describe('a namespace', () => {
 })
 
 describe('a server', () => {
-  test('that is killed delays no request, also none that is under way', async () => {
+  onUnix('signals')('that is killed delays no request, also none that is under way', async () => {
     const [a, b, c] = (await startThree()).all
     for (const { io } of [b, c]) io.on('who', (ack: Ack) => ack('parent'))
     const fleet = new Fleet<ChildCommands>(new URL('./child.ts', import.meta.url))
