@@ -1,11 +1,11 @@
 import { execFile, spawnSync } from 'node:child_process'
-import { mkdtemp, rm, symlink } from 'node:fs/promises'
+import { cp, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { installPackage, madeOnce } from '../support/bundled.ts'
 
-export const LAST_RELEASE = '7e03c55f'
+export const LAST_RELEASE = 'e1b91f65'
 
 const run = promisify(execFile)
 
@@ -24,11 +24,28 @@ export const releasedProject = (release: string): Promise<string> =>
     // Inside `node_modules`, the bundler would ignore the `tsconfig.json` of the status page.
     const source = await mkdtemp(join(tmpdir(), 'rollcall-release-'))
     const archive = join(project, 'source.tar')
-    await run('git', ['archive', '--output', archive, release, 'src', 'package.json', 'tsconfig.json'])
-    await run('tar', ['-xf', archive, '-C', source])
-    // It gets our packages. One that only an earlier release imports stays a development dependency, such as `p-queue`.
-    await symlink(resolve('node_modules'), join(source, 'node_modules'))
-    // The releases up to 0.11.0 run on libp2p 2.
-    await symlink(resolve('test/libp2p2/node_modules'), join(source, 'src/transports/node_modules'))
-    await installPackage(source, project).finally(() => rm(source, { recursive: true }))
+    try {
+      await run('git', ['archive', '--output', archive, release])
+      await run('tar', ['-xf', archive, '-C', source])
+      // It gets our packages. One that only an earlier release imports stays a development dependency, such as `p-queue`.
+      await symlink(resolve('node_modules'), join(source, 'node_modules'))
+      const isOnLibp2p2 = /"libp2p": "\D?2\./.test(git('show', `${release}:package.json`))
+      await (isOnLibp2p2 ? installOnLibp2p2 : installOwnBuild)(source, project)
+    } finally {
+      await rm(source, { recursive: true })
+    }
   })
+
+/** From 0.12.0 on, a release inlines its libraries. So only its own script makes what users run. */
+async function installOwnBuild(source: string, project: string): Promise<void> {
+  await run(process.execPath, ['scripts/build.mjs'], { cwd: source })
+  for (const path of ['dist', 'package.json'])
+    await cp(join(source, path), join(project, 'node_modules/rollcall', path), { recursive: true })
+  await writeFile(join(project, 'package.json'), '{"type":"module"}')
+}
+
+/** For the releases up to 0.11.0. */
+async function installOnLibp2p2(source: string, project: string): Promise<void> {
+  await symlink(resolve('test/libp2p2/node_modules'), join(source, 'src/transports/node_modules'))
+  await installPackage(source, project)
+}

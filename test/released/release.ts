@@ -26,6 +26,7 @@ export const RELEASES = [
   '32e6b42f',
   '616e97d0',
   '7e03c55f',
+  'e1b91f65',
 ]
 
 /** One test for each release, by default only for the last one. It gets the folder of `releasedProject`. A shallow clone skips it. */
