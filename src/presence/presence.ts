@@ -3,6 +3,7 @@ import { subscription, type Subscription } from '../base/subscription.ts'
 import type { Entry } from '../core/frame.ts'
 import type { Json, JsonObject } from '../core/json.ts'
 import { RollcallError } from '../base/errors.ts'
+import { warnOfError } from '../base/masked-error.ts'
 import { Emitter, EventQueue } from '../base/emitter.ts'
 import type { Clock } from '../base/time/clock.ts'
 import { localNodeOf } from '../tracker/local-node.ts'
@@ -146,7 +147,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
 
   /** @internal For the writer of last seen, which goes on after `close`. */
   reportProblem(topic: string, error: RollcallError): void {
-    if (!this.dispatch('problem', { topic, error })) process.emitWarning(error)
+    if (!this.dispatch('problem', { topic, error })) warnOfError(error)
   }
 
   /** True after `close`, and when the node is closing. */

@@ -2,6 +2,7 @@ import { ChurnMap } from '../base/churn-map.ts'
 import { isError } from '../base/realms.ts'
 import type { JsonObject } from '../core/json.ts'
 import { RollcallError } from '../base/errors.ts'
+import { warnOfError } from '../base/masked-error.ts'
 import type { Clock } from '../base/time/clock.ts'
 import { hasMethods, printValue } from '../base/validation.ts'
 import { checkedMeta } from './arguments.ts'
@@ -106,7 +107,7 @@ export class Presenter {
   }
 
   #report(topic: string, error: RollcallError): void {
-    if (!this.#onProblem(topic, error) && !this.#failing.has(error.code)) process.emitWarning(error)
+    if (!this.#onProblem(topic, error) && !this.#failing.has(error.code)) warnOfError(error)
     this.#failing.add(error.code)
   }
 }

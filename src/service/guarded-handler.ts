@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { inspect } from 'node:util'
+import { hidePasswords } from '../base/passwords.ts'
 import { isError } from '../base/realms.ts'
 import { hasMethods, isRecord, printValue } from '../base/validation.ts'
 
@@ -108,7 +109,11 @@ function traceOf(error: Error): string {
   const at = stack.indexOf(message)
   const frames = at < 0 ? [] : (stack.slice(at + message.length).match(/\n +at .*/g) ?? [])
   const code = fieldOf(error, 'code')
-  return oneLine(`${name}: ${message}${code === undefined ? '' : ` (${textOf(code)})`}`) + frames.join('')
+  // A message that is one URL may have a space in its password. Within the whole line, that password would not be found.
+  return (
+    oneLine(`${name}: ${hidePasswords(message)}${code === undefined ? '' : ` (${textOf(code)})`}`) +
+    frames.join('')
+  )
 }
 
 function causesOf(value: unknown, depth: number): unknown[] {

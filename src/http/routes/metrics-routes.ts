@@ -1,5 +1,5 @@
-import { isError } from '../../base/realms.ts'
 import { RollcallError } from '../../base/errors.ts'
+import { warnOfError } from '../../base/masked-error.ts'
 import type { MetricsSource } from '../options.ts'
 import { HttpError } from '../responses/problem.ts'
 import type { Route, Routes } from './route.ts'
@@ -30,7 +30,7 @@ async function readMetrics(source: MetricsSource): Promise<string> {
     return await source.metrics()
   } catch (error) {
     if (error instanceof RollcallError) throw error
-    process.emitWarning(isError(error) ? error : String(error))
+    warnOfError(error)
     throw new HttpError(
       'ROLLCALL_HTTP_METRICS',
       500,

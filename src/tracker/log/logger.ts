@@ -1,3 +1,4 @@
+import { maskedError } from '../../base/masked-error.ts'
 import { hidePasswords } from '../../base/passwords.ts'
 import { isError } from '../../base/realms.ts'
 import { throwUncaught } from '../../base/uncaught.ts'
@@ -9,8 +10,8 @@ export interface Logger {
   info(message: string): void
   warn(message: string): void
   /**
-   * If a handler of `serve` has thrown an `Error`, that is the second argument. A logger of pino gets it as the first. Passwords
-   * are hidden only in the message, so redact those fields of your errors that hold secrets.
+   * If a handler of `serve` has thrown an `Error`, a copy is the second argument. A logger of pino gets it as the first. The copy
+   * has the name, the message, the stack and the causes, with hidden passwords, and no other field. `onError` gets the original.
    */
   error(message: string, error?: Error): void
   /** @internal Receives the warnings about an event `problem` in place of `warn`. The agent logs the details as fields. */
@@ -70,7 +71,7 @@ const PINO = Symbol.for('pino.serializers')
 const PLACEHOLDER = /%[cdfijoOs%]/
 
 /**
- * Logs an error of the program, and gives the logger the error itself, from which it can report the stack and the fields.
+ * Logs an error of the program, and gives the logger a masked copy, from which it can report the stack.
  *
  * @param text - describes the error in its first line. The stack follows, for loggers that take only one argument
  */
@@ -79,11 +80,11 @@ export function logError(tracker: object, text: string, error: unknown): void {
   try {
     // Any other value may be a request or a response, with secrets in its fields.
     if (logger !== undefined && logger !== STDERR_LOGGER && isError(error)) {
-      writeError(logger, hidePasswords(text), error)
+      writeError(logger, hidePasswords(text), maskedError(error))
       return
     }
   } catch {
-    // The error may be to blame: pino throws at one that is frozen, and every logger at a getter that throws.
+    // The error may be a proxy that throws. If the logger is to blame, it fails again below, where that is reported.
   }
   warn(tracker, text, 'error')
 }

@@ -222,18 +222,21 @@ describe('the error itself', () => {
     )
   })
 
-  test('follows the message for a logger, but no other value does', async () => {
+  test('follows the message for a logger as a copy, but no other value does', async () => {
     const logger = { ...keptLog().logger, error: vi.fn() }
     const handler = vi.fn().mockRejectedValueOnce(error).mockRejectedValue({ token: 'secret' })
     const { url } = await offer(handler, {}, { logger })
     for (const _ of [1, 2]) await fetch(url)
     expect(logger.error.mock.calls).toEqual([
-      [expect.stringContaining('no money'), error],
+      [
+        expect.stringContaining('no money'),
+        expect.objectContaining({ name: 'RangeError', stack: error.stack }),
+      ],
       [expect.any(String)],
     ])
   })
 
-  test('is the field err for pino, which cannot take a frozen one', async () => {
+  test('is the field err for pino, without its fields, also if it is frozen', async () => {
     const { lines, stream } = output()
     const handler = vi
       .fn()
@@ -244,17 +247,45 @@ describe('the error itself', () => {
     expect(lines.map((line) => JSON.parse(line))).toMatchObject([
       {
         msg: 'the handler of "Billing" failed at GET "/%s": RangeError: no money',
-        err: { type: 'RangeError', invoice: 7, stack: error.stack },
+        err: { type: 'RangeError', stack: error.stack },
       },
-      { msg: expect.stringContaining('Error: cold') },
+      { msg: expect.stringContaining('Error: cold'), err: { message: 'cold' } },
     ])
+    expect(lines.join('')).not.toContain('invoice')
   })
 
   test.each(['/pay', '/caf%c3%a9'])('is printed by a console, and so is the path %s', async (path) => {
     const { lines, stream } = output()
     const { url } = await offer(throws, {}, { logger: new Console(output().stream, stream) })
     await fetch(url + path)
-    expect(lines.join('')).toMatch(new RegExp(`failed at GET "${path}".*invoice: 7`, 's'))
+    expect(lines.join('')).toMatch(
+      new RegExp(`failed at GET "${path}".*RangeError: no money.*RangeError: no money`, 's'),
+    )
+    expect(lines.join('')).not.toContain('invoice')
+  })
+
+  const DATABASE = 'postgres://app:hunter2@db:5432/shop'
+  const refused = (): Error => Object.assign(new Error(`cannot reach ${DATABASE}`), { key: 'hunter2' })
+
+  describe.each([
+    ['a console', (stream) => new Console(output().stream, stream)],
+    ['pino', (stream) => Fastify({ logger: { level: 'error', stream } }).log],
+  ])('gives %s no password', (_kind, loggerOn) => {
+    test.each([
+      ['its message', refused()],
+      ['a message that is one URL', new Error('postgres://app:my hunter2@db:5432/shop')],
+      ['its cause', new Error('failed', { cause: new Error('again', { cause: refused() }) })],
+      ['a cause that is no Error', new Error(DATABASE, { cause: { key: 'hunter2' } })],
+      ['an AggregateError', new AggregateError([refused(), { key: 'hunter2' }], 'all failed')],
+    ])('from %s, also if onError throws it again', async (_, original) => {
+      const { lines, stream } = output()
+      const onError = vi.fn((got: Error) => Promise.reject(got))
+      const { url } = await offer(() => Promise.reject(original), { onError }, { logger: loggerOn(stream) })
+      await fetch(url)
+      expect(lines).toEqual(Array(2).fill(expect.stringContaining('postgres://app:***@db')))
+      expect(lines.join('')).not.toContain('hunter2')
+      expect(onError.mock.calls[0][0]).toBe(original)
+    })
   })
 })
 
