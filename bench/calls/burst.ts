@@ -4,7 +4,10 @@ import { sideBySide, type Row } from './side-by-side.ts'
 /** In each turn. */
 const CALLS = 20_000
 
-/** What a call costs when far more of them start at once than there are connections. */
+/**
+ * What a call costs when far more of them start at once than there are connections. Each is a small GET. `fetch` has an
+ * `Agent` of undici with the same limit.
+ */
 export async function burst(): Promise<void> {
   const table = await sideBySide({
     clients: ['fetch', 'createClient'],

@@ -31,6 +31,7 @@ export async function idleBeside(nodes: number): Promise<string> {
   for (const { fleet } of clusters) await fleet.end()
   const rows = [
     { what: 'CPU, of one core', all: cpu, format: (value: number) => `${value.toFixed(2)} %` },
+    // A wake-up is each time that the main thread has slept and runs again.
     { what: 'wake-ups a second', all: wakeUps, format: (value: number) => value.toFixed(1) },
   ]
   printBesideRelease(
@@ -38,11 +39,13 @@ export async function idleBeside(nodes: number): Promise<string> {
   )
   return markdownTable(
     [`idle node of ${nodes}`, 'rollcall', 'Moleculer', 'ratio'],
-    rows.map(({ what, all: [own = NaN, other = NaN], format }) => [
-      what,
-      format(own),
-      format(other),
-      (own / other).toFixed(2),
-    ]),
+    rows
+      .slice(0, 1)
+      .map(({ what, all: [own = NaN, other = NaN], format }) => [
+        what,
+        format(own),
+        format(other),
+        (own / other).toFixed(2),
+      ]),
   )
 }

@@ -11,7 +11,11 @@ import { publish } from '../record/publish.ts'
 
 /** Measures clusters of processes on this machine with default options. A wrong result fails the benchmark. */
 const PARTS: Readonly<Record<string, () => Promise<void>>> = {
-  idle: async () => printTable('cluster idle', await idle()),
+  async idle() {
+    const rows = await idle()
+    printTable('cluster idle', rows.slice(0, 2))
+    printTable('cluster idle traffic', rows.slice(2))
+  },
   'idle 24': async () => publish('cluster idle 24', await idleBeside(24)),
   'forming 50': async () => publish('cluster forming 50', await forming(50)),
   'slowed 100': async () =>

@@ -96,6 +96,7 @@ export async function slowed(entry: string, { nodes, slower, seeds }: Setup): Pr
       all.flatMap(({ events }) => events).filter((event) => event.kind === kind && wrong.has(event)).length,
     )
   const share = (100 * availableParallelism() * slower) / nodes
+  console.log(`most connections of one node: ${Math.max(...neighbours)}`)
   return markdownTable(
     [
       `${nodes} processes, ${seeds === 1 ? 'one seed' : `${seeds} seeds`}`,
@@ -108,7 +109,6 @@ export async function slowed(entry: string, { nodes, slower, seeds }: Setup): Pr
         `${(settledCpuS / nodes).toFixed(1)} s, the first seed ${seedCpuS.toFixed(1)} s`,
       ],
       ['CPU of a node after that, of one core', `${idlePercent.toFixed(1)} %`],
-      ['most connections of one node', String(Math.max(...neighbours))],
       ['a new service → all see it', written],
       ['a kill → all see it', one],
       ['a tenth are killed → all see all of them', tenth],

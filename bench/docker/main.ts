@@ -9,7 +9,8 @@ import { RealEngine, whyNoEngine } from '../../test/docker/real-engine.ts'
 import { until } from '../../test/processes/fleet.ts'
 import { printTable, timesRow } from '../cluster/report.ts'
 
-// Compares the registrar with one that polls the list of containers.
+// Compares the registrar with one that polls the list of containers. A row has the time until another node sees a change of a
+// container: median / 99th percentile / maximum, and the number of containers.
 
 const TIMED_CONTAINERS = 20
 const POLL_MS = 3_000

@@ -9,7 +9,7 @@ const ROWS = {
     'a process restarts with the same `identityFile`',
     'lookups return only its new services; measured from the moment at which it listens again',
   ],
-  renewed: ['a process restarts with a new identity', 'the same, as a new node'],
+  renewed: ['a process restarts with a new identity', 'lookups return only its new services, of a new node'],
   'stopped, avoided': [
     'a process hangs, or is stopped (SIGSTOP)',
     'lookups prefer other instances, because it answers no probe',
@@ -29,6 +29,9 @@ const ROWS = {
 type RowName = keyof typeof ROWS
 
 const NAMES = Object.keys(ROWS) as RowName[]
+
+/** The manual leaves out the rows that only repeat the result of another one. */
+const isRecorded = (row: RowName): boolean => row !== 'renewed' && !row.startsWith('cut off')
 
 /** The measured times of one profile. */
 export class Samples {
@@ -58,10 +61,15 @@ export class Samples {
 export function printFaults(samples: Readonly<Record<'default' | 'local', Samples>>): void {
   const counts = Object.values(samples).flatMap((each) => NAMES.map((row) => each.of(row).length))
   const least = Math.min(...counts.filter((count) => count > 0))
-  const rows = NAMES.map((row) => [...ROWS[row], cell(samples.default.of(row)), cell(samples.local.of(row))])
+  const cellsOf = (row: RowName): string[] => [
+    ...ROWS[row],
+    cell(samples.default.of(row)),
+    cell(samples.local.of(row)),
+  ]
   const heads = ['what happens', 'what a caller on another node sees', 'by default', "`profile: 'local'`"]
   const note = `Each cell has the median of at least ${least} measurements, and the maximum in brackets.`
-  publish('faults', `${markdownTable(heads, rows)}\n\n${note}`)
+  publish('faults', `${markdownTable(heads, NAMES.filter(isRecorded).map(cellsOf))}\n\n${note}`)
+  console.log(markdownTable(heads, NAMES.filter((row) => !isRecorded(row)).map(cellsOf)))
 }
 
 const cell = (times: readonly number[]): string =>

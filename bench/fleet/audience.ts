@@ -12,7 +12,7 @@ const MAX_WAITING = 3_000
 const open = async (): Promise<Fleet<AudienceCommands>> =>
   new Fleet(await bundled(new URL('./audience-server.ts', import.meta.url)), ['--expose-gc'])
 
-/** The memory of pages that follow their friends. */
+/** The memory of pages that follow their friends: the growth of the heap after garbage collection, for subscriptions without sockets. */
 export async function friends(): Promise<string> {
   const bytes = await measure({ name: 'friends lists', open }, (fleet) =>
     fleet.spawn().ask('follow', 10_000, 500, 100_000),
@@ -21,7 +21,7 @@ export async function friends(): Promise<string> {
   return markdownTable(['10,000 pages follow 500 keys each', 'heap for each page'], rows)
 }
 
-/** The CPU of a room that fills, while each socket follows its count. */
+/** The CPU of a fresh server whose room fills, until each of its real sockets has the full count. */
 export async function count(): Promise<string> {
   const rows: string[][] = []
   let smallMs: number | undefined

@@ -23,7 +23,11 @@ const HEADS = [
   'all is shown after',
 ]
 
-/** A crowd enters one room over real WebSockets, changes its status, moves to other servers, and leaves. */
+/**
+ * A crowd enters one room over real WebSockets, changes its status, moves to other servers, and leaves. The servers use `ws` and
+ * `flush: 'eager'`. One more client at each server applies all messages. The last column is the time from the first user until
+ * these clients show the right list.
+ */
 export async function crowd(): Promise<string> {
   const open = async (): Promise<Fleet<ChatCommands>> =>
     new Fleet(await bundled(new URL('./chat-server.ts', import.meta.url)))

@@ -163,7 +163,12 @@ async function compareProxies(
         },
       ] as const,
   )
-  publish('proxy', tableOfRecords('proxy', Object.fromEntries(rows)))
+  console.log(tableOfRecords('proxy', Object.fromEntries(rows)))
+  // The manual describes this version, so it leaves out the last release, and the ratios that compare with it.
+  const recorded = rows
+    .filter(([name]) => !/^rollcall \d/.test(name))
+    .map(([name, { ratio: _ratio, 'its ratio': _latencyRatio, ...figures }]) => [name, figures] as const)
+  publish('proxy', tableOfRecords('proxy', Object.fromEntries(recorded)))
 }
 
 async function compare(): Promise<void> {

@@ -9,7 +9,7 @@ export interface Published {
   readonly markdown: string
 }
 
-/** Prints a result. With `--record`, it also goes into the page, if the whole benchmark succeeds. */
+/** Prints a result. With `--record`, it also goes into the page, if the page has a place for it and the whole benchmark succeeds. */
 export function publish(id: string, markdown: string): void {
   console.log(`\n${markdown}\n`)
   const file = process.env[TABLES_FILE]

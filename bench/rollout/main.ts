@@ -2,7 +2,8 @@ import { rollout } from '../../test/registry/lookup/rollout.ts'
 import { markdownTable } from '../markdown.ts'
 import { publish } from '../record/publish.ts'
 
-// Simulates the upgrade of 11 instances, and prints how 1,100 lookups are spread at each step.
+// Simulates the upgrade of 11 instances, and prints how 1,100 lookups are spread at each step. A cell shows how many plain
+// lookups return each new and each old instance.
 
 const SETTINGS = {
   default: {},

@@ -29,7 +29,10 @@ export async function measureFaults(size: number): Promise<Row> {
   }
 }
 
-/** Counts how often a node suspects or loses a healthy one within ten minutes, and the gossip that one node sends. */
+/**
+ * Counts how often a node suspects or loses a healthy one within ten minutes, and the gossip that one node sends.
+ * A false suspicion counts once for each node that has it.
+ */
 export async function measureLoss(size: number, percents: readonly number[]): Promise<Row> {
   const row: Row = {}
   for (const percent of percents) {

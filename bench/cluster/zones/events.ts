@@ -51,12 +51,14 @@ async function play(system: System, size: number): Promise<Column> {
       ...times,
       'false downs': whole(after.falseDowns - before.falseDowns),
       'CPU of all': seconds(after.cpuS - before.cpuS),
+    }
+    const traffic = {
       'gossip that each receives': system.countsMessages
         ? whole((after.messages - before.messages) / size)
         : '–',
       'TCP dials of all': whole(after.dials - before.dials),
     }
-    console.log(system.title, name, cells)
+    console.log(system.title, name, { ...cells, ...traffic })
     for (const [row, cell] of Object.entries(cells)) column[`${name}: ${row}`] = cell
   }
   await members.end()

@@ -30,7 +30,7 @@ export async function rollcall(slower: number): Promise<System> {
   }
 }
 
-/** Needs the Debian package serf. libfaketime cannot slow the clocks of a Go program. */
+/** Needs the Debian package serf. libfaketime cannot slow the clocks of a Go program. Debian's Serf 0.9.4 reports its version as 0.8.2. */
 export function serf(): System {
   const version = /[\d.]+/.exec(execFileSync('serf', ['version'], { encoding: 'utf8' }))?.[0] ?? ''
   const agent = ['serf', 'agent', '-rpc-addr=127.0.0.1:0', '-retry-interval=1s']
