@@ -79,7 +79,10 @@ export const BUSES = {
   async adapter(settings: Settings, take: Take): Promise<Bus> {
     const { createAdapter } = (await importBuilt(settings, 'socket.io/index')) as typeof SocketIo
     const tracker = await startTracker(settings)
-    return { ...(await socketIo(createAdapter(tracker), take)), addresses: tracker.addresses }
+    return {
+      ...(await socketIo(createAdapter(tracker, { name: 'bench' }), take)),
+      addresses: tracker.addresses,
+    }
   },
 
   /** Pipelining makes Redis faster in a burst, and slower for a single message. So it gets the better one for each. */

@@ -1,13 +1,13 @@
 import type { Adapter } from 'socket.io-adapter'
-import { checkOptions } from '../../base/validation.ts'
+import { checkOption, checkOptions } from '../../base/validation.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { createPubSub, type PubSub } from '../pubsub.ts'
 import { NamespaceAdapter, type Namespace } from './adapter.ts'
 import { Servers } from './servers.ts'
 
 export interface AdapterOptions {
-  /** The servers whose adapters have the same name work together. It is the name of their pubsub. Default: `socket.io`. */
-  readonly name?: string | undefined
+  /** The name of the application, and of its pubsub. All servers with this name share their events, so no other one may use it. */
+  readonly name: string
 }
 
 /** Pass it to `io.adapter`, or as the option `adapter` of the server. */
@@ -20,6 +20,13 @@ export interface SocketIoAdapter {
 /** A node answers each request once, so its adapters of one name share their state. */
 const known = new WeakMap<object, Map<string, Servers>>()
 
+function nameOf(options: Partial<AdapterOptions> = {}): string {
+  checkOptions(options, ['name'])
+  const rule = `must name the application, as in createAdapter(registry, { name: 'shop' }), because all servers of one name share their events. It must be a string`
+  checkOption(typeof options.name === 'string', 'name', options.name, rule)
+  return options.name as string
+}
+
 /**
  * Returns an adapter for one server of Socket.IO. Values travel as JSON, with binary data at any depth.
  *
@@ -27,14 +34,13 @@ const known = new WeakMap<object, Map<string, Servers>>()
  * its clients. An `emit` throws `ROLLCALL_LIMIT_EXCEEDED` if its packet is too large for the pubsub, and then reaches nobody.
  * Connection state recovery is not supported, because nothing is stored.
  *
- * Throws as `createPubSub`.
+ * Throws as `createPubSub`, and `ROLLCALL_INVALID_OPTION` without a `name`.
  */
 export function createAdapter(
   node: Tracker | { readonly tracker: Tracker },
-  options: AdapterOptions = {},
+  options: AdapterOptions,
 ): SocketIoAdapter {
-  checkOptions(options, ['name'])
-  const { name = 'socket.io' } = options
+  const name = nameOf(options)
   const pubsub: Servers['pubsub'] = createPubSub(node, { name })
   const byName = known.getOrInsert('tracker' in node ? node.tracker : node, new Map())
   const servers = byName.getOrInsertComputed(name, () => new Servers(pubsub))

@@ -12,7 +12,7 @@ const LIMIT = 300_000
 
 test('nothing stays of requests that have succeeded, failed or timed out, or of closed namespaces', () =>
   simulate({ seed: 1, record: [] }, async (net) => {
-    const adapters = (await cluster(2, { net })).map(({ tracker }) => createAdapter(tracker))
+    const adapters = (await cluster(2, { net })).map(({ tracker }) => createAdapter(tracker, { name: 'app' }))
     const [asking, answering] = adapters.map((adapter) => new Server({ adapter }))
     answering.on('ask', (isValid, ack: (value: unknown) => void) => ack(isValid ? Buffer.of(1) : 1n))
     await net.run(5_000)

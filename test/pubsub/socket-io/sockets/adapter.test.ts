@@ -12,6 +12,7 @@ import { startSite } from './site.ts'
 
 /** Longer than any test may take, so a request that ends has not waited for it. */
 const NEVER_MS = 600_000
+const APP = { name: 'app' }
 
 type Site = Awaited<ReturnType<typeof startSite>>
 type Ack = (value?: unknown) => void
@@ -337,7 +338,7 @@ describe('a server', () => {
   test('that is closed delays nobody, and a new one can follow it on its node', async () => {
     const { all, io } = await startThree()
     const [a, b] = all
-    expect(() => new Server({ adapter: createAdapter(b.tracker) })).toThrow(
+    expect(() => new Server({ adapter: createAdapter(b.tracker, APP) })).toThrow(
       'The namespace is "/": another Socket.IO server',
     )
     b.socket.on('disconnect', () => b.io.emit('left'))
@@ -367,7 +368,7 @@ describe('a server', () => {
 test('io.adapter replaces the adapter of a running server', async () => {
   const { all, io, logs } = await startThree()
   const other = await addSite(all[0])
-  other.io.adapter(createAdapter(other.tracker))
+  other.io.adapter(createAdapter(other.tracker, APP))
   const { log } = await seat(other)
   expect(await io.timeout(NEVER_MS).fetchSockets()).toHaveLength(4)
   await logs()
@@ -377,7 +378,14 @@ test('io.adapter replaces the adapter of a running server', async () => {
 test('createAdapter takes a registry, and refuses what is no node or no option', async () => {
   const registry = await createRegistry({ cluster: CLUSTER })
   onTestFinished(() => registry.close())
-  expect(createAdapter(registry).pubsub).toBe(createAdapter(registry.tracker).pubsub)
-  expect(() => createAdapter(Promise.resolve(registry) as never)).toThrow(/await/)
+  expect(createAdapter(registry, APP).pubsub).toBe(createAdapter(registry.tracker, APP).pubsub)
+  expect(() => createAdapter(Promise.resolve(registry) as never, APP)).toThrow(/await/)
   expect(() => createAdapter(registry, { key: 'shop' } as never)).toThrow(/key/)
+  for (const nameless of [undefined, {}, { name: undefined }, { name: null }])
+    expect(() => createAdapter(registry, nameless as never)).toThrow(
+      expect.objectContaining({
+        code: 'ROLLCALL_INVALID_OPTION',
+        message: expect.stringContaining('name must name the application') as string,
+      }),
+    )
 })

@@ -6,8 +6,8 @@ import type { Tracker } from '../../../../src/index.ts'
 import { createAdapter, type AdapterOptions } from '../../../../src/pubsub/socket-io/index.ts'
 
 /** A server of Socket.IO on this node. */
-export async function startSite(tracker: Tracker, options: AdapterOptions & Partial<ServerOptions> = {}) {
-  const { name, ...ofServer } = options
+export async function startSite(tracker: Tracker, options: Partial<AdapterOptions & ServerOptions> = {}) {
+  const { name = 'app', ...ofServer } = options
   const adapter = createAdapter(tracker, { name })
   const http = createServer()
   const io = new Server(http, { ...ofServer, adapter })
