@@ -1,16 +1,20 @@
 import Denque from 'denque'
-import type { NodeId } from '../core/frame.ts'
 
 /** Records for the same members. All their queues share it, so nobody may change it. */
 export interface Batch {
   readonly records: Buffer
   readonly count: number
-  /** Undefined: for all members. */
-  readonly to: NodeId | undefined
+  /** The id or the name of a node. Undefined: for all members. */
+  readonly to: string | undefined
+  /** When it was completed, on the clock of the node. */
+  readonly at: number
 }
 
+/** A batch without records stands for messages that were dropped before they got into a queue. */
+export const isHole = ({ records }: Batch): boolean => records.length === 0
+
 /** The memory of a batch without its records, roughly. */
-const BATCH_BYTES = 256
+export const BATCH_COST_BYTES = 256
 
 /** The messages that one receiver has not confirmed yet. They are numbered from 0, without holes. */
 export class BatchQueue {
@@ -18,20 +22,41 @@ export class BatchQueue {
   first = 0
   next = 0
   end = 0
+  /** It has dropped messages, and has not got down to half of its limit since. */
+  isOverflowing = false
+  recordBytes = 0
   readonly #batches = new Denque<Batch>()
   readonly #waits = new Denque<{ readonly end: number } & PromiseWithResolvers<void>>()
   #taken = 0
-  #bytes = 0
+
+  /** The number of messages here. */
+  get length(): number {
+    return this.end - this.first
+  }
+
+  get oldestAt(): number | undefined {
+    return this.#batches.peekFront()?.at
+  }
+
+  /** The memory of all batches. */
+  get bytes(): number {
+    return this.recordBytes + BATCH_COST_BYTES * this.#batches.length
+  }
 
   /** Drops the oldest batches above the limit, but never the new one. Returns how many of their messages were not taken. */
   push(batch: Batch, maxBytes: number): number {
-    const { next } = this
+    if (this.bytes < maxBytes / 2) this.isOverflowing = false
     this.#batches.push(batch)
-    this.#bytes += batch.records.length + BATCH_BYTES
+    this.recordBytes += batch.records.length
     this.end += batch.count
-    while (this.#bytes > maxBytes && this.#batches.length > 1)
-      this.confirm(this.first + (this.#batches.peekFront()?.count ?? 0))
-    return this.next - next
+    let dropped = 0
+    while (this.bytes > maxBytes && this.#batches.length > 1 && !isHole(batch)) {
+      const oldest = this.#batches.peekFront() ?? batch
+      if (this.#taken === 0 && !isHole(oldest)) dropped += oldest.count
+      this.confirm(this.first + oldest.count)
+    }
+    this.isOverflowing ||= dropped > 0
+    return dropped
   }
 
   /** Counts messages that were dropped before they got here. The queue must be empty. */
@@ -58,13 +83,14 @@ export class BatchQueue {
     this.next = this.first
   }
 
-  /** Removes the batches that end at or before this number. */
+  /** Removes the batches that end at or before this number, and the holes after them that were taken. */
   confirm(end: number): void {
-    for (let batch; (batch = this.#batches.peekFront()) !== undefined && this.first + batch.count <= end;) {
+    for (let batch; (batch = this.#batches.peekFront()) !== undefined;) {
+      if (this.first + batch.count > end && !(this.#taken > 0 && isHole(batch))) break
       if (this.#taken === 0) this.take()
       this.#batches.shift()
       this.#taken--
-      this.#bytes -= batch.records.length + BATCH_BYTES
+      this.recordBytes -= batch.records.length
       this.first += batch.count
     }
     this.release(this.first)

@@ -1,6 +1,7 @@
 import { sleep } from '../base/time/waits.ts'
 import type { NodeId } from '../core/frame.ts'
 import type { Channel } from '../tracker/ports.ts'
+import type { PubSubLink } from '../tracker/pubsub-port.ts'
 import { aboveLimit } from '../wire/check.ts'
 import { decodePubSubMessage, encodePubSubMessage, type PubSubHello } from '../wire/pubsub-message.ts'
 import { Patience } from './patience.ts'
@@ -54,6 +55,10 @@ export class Inbox {
     return this.isWanted && this.#channel === undefined
   }
 
+  get way(): PubSubLink['way'] {
+    return this.#channel && 'stream'
+  }
+
   /** Whether `whenReady` should wait for its first stream. */
   get isAwaited(): boolean {
     return this.isMissing && this.#source === undefined && !this.#patience.isOver
@@ -81,7 +86,7 @@ export class Inbox {
     this.stop()
     if (this.#state !== 'open') return true
     this.#state = 'reported'
-    if (this.#source !== undefined || readyAt !== undefined) this.#owner.gap(this.node)
+    if (this.#source !== undefined || readyAt !== undefined) this.#owner.gap(this.node, 0)
     return true
   }
 
@@ -116,7 +121,7 @@ export class Inbox {
     // Without a record of this series, whatever was sent before may have been delivered, and must not be again.
     const start = source === known ? first : Math.max(first, unsent)
     const hasMissedEarlier = known !== undefined || local.clock.now() - (earlierMs ?? Infinity) > readyAt
-    if (source !== known && start === 0 && hasMissedEarlier) this.#owner.gap(this.node)
+    if (source !== known && start === 0 && hasMissedEarlier) this.#owner.gap(this.node, 0)
     source.skipTo(start)
     return source
   }
@@ -154,6 +159,7 @@ export class Inbox {
       if (bytes > MAX_RECORD_BYTES)
         throw aboveLimit(`a published message has more than ${MAX_RECORD_BYTES} bytes`)
       if (data.length > 0) parts.push(data)
+      if (bytes === 0) source.skipTo(first)
       if (!more && bytes > 0) {
         const records =
           parts.length > 1 ? Buffer.concat(parts) : Buffer.from(data.buffer, data.byteOffset, data.length)

@@ -1,54 +1,73 @@
+import { RollcallError } from '../base/errors.ts'
 import type { NodeId } from '../core/frame.ts'
 import type { LocalNode } from '../tracker/local-node.ts'
-import type { RepeatedWarnings } from '../tracker/log/repeated-warnings.ts'
 import type { PubSubEnd } from '../tracker/membership/node-entry.ts'
-import type { ListedEnd } from '../tracker/pubsub-port.ts'
-import { Receiver } from './receiver.ts'
+import type { ListedEnd, PubSubLink, PubSubLoss } from '../tracker/pubsub-port.ts'
+import type { DropReason, Losses } from './losses.ts'
 import type { ResolvedPubSubOptions } from './options.ts'
-import { Sender } from './sender.ts'
+import { Receiver } from './receiver.ts'
+import { MessageSender } from './sender.ts'
 import type { PubSubEvents } from './types.ts'
 
 /** What all members of a node share. */
 export interface Board {
   readonly local: LocalNode
-  readonly warnings: RepeatedWarnings
+  readonly losses: Losses
   /** By name. A member that is closing is no longer here, but its sender is still announced. */
-  readonly members: Map<string, Member>
+  readonly members: Map<string, PubSubMember>
   /** The ends of other nodes that have this name. It returns the same array until something changes. */
   listed(name: string): readonly ListedEnd[]
   /** `announce` must follow, also after `remove`. */
-  add<End extends Sender | Receiver>(
+  add<End extends MessageSender | Receiver>(
     name: string,
     role: PubSubEnd['role'],
     create: (end: PubSubEnd) => End,
   ): End
-  remove(end: Sender | Receiver): void
+  remove(end: MessageSender | Receiver): void
   announce(): void
+  /** Calls `nodeReady` of all members when the node is ready. */
+  awaitReadiness(): void
 }
 
 /** One result of `createPubSub`, as its member sees it. */
 export interface User {
   readonly options: ResolvedPubSubOptions
+  /** This node knows all members, and they send to it. */
+  ready(): void
   /** Returns false if nobody listens. */
   gap(node: NodeId): boolean
   problem(event: PubSubEvents['problem'][0]): void
   membersChanged(): void
 }
 
+type Counts = Pick<PubSubLink, 'dropped' | 'lost'>
+const NO_LOSSES: Counts = { dropped: 0, lost: 0 }
+
 /** This node as a member of one name. All its pubsubs of that name share one sender and one receiver. */
-export class Member {
-  readonly sender: Sender
+export class PubSubMember {
+  readonly sender: MessageSender
   /** Undefined while all users only publish. */
   receiver: Receiver | undefined
   readonly #board: Board
   readonly #name: string
   readonly #users = new Set<User>()
+  /** The users that wait for the node to be ready. */
+  readonly #joining = new Set<User>()
+  /** Only for nodes that are still known. */
+  readonly #counts = new Map<NodeId, Counts>()
+  /** The one wait for a cluster that this node has not found. */
+  #search: Promise<void> | undefined
 
   constructor(board: Board, name: string) {
     this.#board = board
     this.#name = name
-    const parts = { listed: () => board.listed(name), own: () => this.receiver?.own }
-    this.sender = board.add(name, 'sender', (end) => new Sender(board.local, end, parts))
+    const parts = {
+      listed: () => board.listed(name),
+      own: () => this.receiver?.own,
+      drop: this.drop,
+      overflows: (node: NodeId) => this.#overflows(node),
+    }
+    this.sender = board.add(name, 'sender', (end) => new MessageSender(board.local, end, parts))
   }
 
   /** The other nodes that are up, and receive. */
@@ -59,29 +78,35 @@ export class Member {
     return [...new Set(ends.map(({ node }) => node))]
   }
 
-  /** Resolves when this node knows all members, and they send to it. Resolves with false if the node closes first. */
-  async join(user: User): Promise<boolean> {
+  join(user: User): void {
     const board = this.#board
     const { publishOnly, maxQueueBytes } = user.options
     const isNews = this.#users.size === 0 || (!publishOnly && this.receiver === undefined)
-    const parts = { listed: () => board.listed(this.#name), gap: (node: NodeId) => this.#gap(node) }
+    const parts = { listed: () => board.listed(this.#name), gap: this.#gap }
     if (!publishOnly)
       this.receiver ??= board.add(this.#name, 'receiver', (end) => new Receiver(board.local, end, parts))
-    const { sender, receiver } = this
     this.#users.add(user)
-    sender.maxQueueBytes = Math.max(sender.maxQueueBytes, maxQueueBytes)
+    this.#joining.add(user)
+    this.sender.maxQueueBytes = Math.max(this.sender.maxQueueBytes, maxQueueBytes)
     if (isNews) board.announce()
-    // Of two nodes that announce themselves and then exchange their entries, at least one learns of the other.
-    if (!(await board.local.readiness.wait(true))) return false
-    await board.local.catchingUp.exchanged()
-    sender.knowsMembers()
-    await receiver?.knowsMembers()
-    return true
+    board.awaitReadiness()
   }
 
-  async flush(): Promise<void> {
-    if (this.sender.isHolding) await this.#board.local.catchingUp.exchanged()
-    await this.sender.flush()
+  async nodeReady(): Promise<void> {
+    const { receiver } = this
+    const users = [...this.#joining]
+    if (users.length === 0) return
+    this.#joining.clear()
+    // Of two nodes that announce themselves and then exchange their entries, at least one learns of the other.
+    await this.#board.local.catchingUp.exchanged()
+    void this.#stopHolding()
+    await receiver?.knowsMembers()
+    for (const user of users) user.ready()
+  }
+
+  async flush(only?: NodeId): Promise<void> {
+    if (this.sender.isHolding) await this.#findMembers()
+    await this.sender.flush(only)
   }
 
   /** Waits until the other members have all messages. A user that comes meanwhile goes on with the same streams, and so in order. */
@@ -89,9 +114,12 @@ export class Member {
     const board = this.#board
     const { receiver } = this
     this.#users.delete(user)
+    this.#joining.delete(user)
     const endsReceiver =
       receiver !== undefined && this.#users.values().every(({ options }) => options.publishOnly)
     if (endsReceiver) {
+      // What the last listeners have published was for a member.
+      this.sender.seal()
       board.remove(receiver)
       this.receiver = undefined
     }
@@ -106,21 +134,79 @@ export class Member {
   }
 
   changed(): void {
+    for (const node of this.#counts.keys())
+      if (this.#board.local.nodeInfo(node) === undefined) this.#counts.delete(node)
     for (const user of this.#users) user.membersChanged()
   }
 
+  links(): PubSubLink[] {
+    const now = this.#board.local.clock.now()
+    const queues = [...this.sender.links.values(), ...(this.receiver ? [this.receiver.own] : [])]
+    const byNode = new Map(queues.map((each) => [each.node, each]))
+    const nodes = new Set([...byNode.keys(), ...this.#board.listed(this.#name).map(({ node }) => node)])
+    return Array.from(nodes, (node) => {
+      const { queue, way } = byNode.get(node) ?? {}
+      return {
+        name: this.#name,
+        node,
+        waiting: queue?.length ?? 0,
+        waitingBytes: queue?.recordBytes ?? 0,
+        behindMs: Math.round(now - (queue?.oldestAt ?? now)),
+        ...(this.#counts.get(node) ?? NO_LOSSES),
+        way: way ?? this.receiver?.links.values().find((inbox) => inbox.node === node)?.way,
+      }
+    })
+  }
+
   unreached(problem: PubSubEvents['problem'][0]): void {
-    if (!this.#board.listed(this.#name).some(({ node }) => node === problem.where)) return
+    if (this.#board.listed(this.#name).some(({ node }) => node === problem.where)) this.#tell(problem)
+  }
+
+  readonly drop = (reason: DropReason, count: number, node?: NodeId): void => {
+    if (count > 0) this.#lose({ name: this.#name, node, side: 'sender', reason, count })
+  }
+
+  /** A seed that has just restarted knows nobody yet. So the messages of a node that has met only this seed wait for the others. */
+  async #stopHolding(): Promise<void> {
+    const { catchingUp } = this.#board.local
+    const isFirst = catchingUp.seemsFirst()
+    if (this.sender.isHolding && !isFirst && !this.#hasFound()) await this.#findMembers()
+    this.sender.stopHolding(isFirst || catchingUp.knowsCluster)
+  }
+
+  async #findMembers(): Promise<void> {
+    const { catchingUp, pubsub } = this.#board.local
+    await (this.#search ??= catchingUp.search(() => this.#hasFound() || !this.sender.isHolding))
+    if (pubsub.parts.transport.neighbours().length > 0) await catchingUp.exchanged()
+  }
+
+  #hasFound(): boolean {
+    return this.#board.local.catchingUp.knowsCluster || this.others.length > 0
+  }
+
+  #overflows(node: NodeId): void {
+    const message = `more than ${this.sender.maxQueueBytes} bytes (maxQueueBytes) wait for the member ${node}, so its oldest messages are dropped`
+    this.#tell({ where: node, error: new RollcallError('ROLLCALL_LIMIT_EXCEEDED', message) })
+  }
+
+  #tell(problem: PubSubEvents['problem'][0]): void {
     for (const user of [...this.#users]) user.problem(problem)
   }
 
-  #gap(node: NodeId): void {
-    const { local, warnings } = this.#board
-    local.pubsub.counts.gaps++
+  #lose(loss: PubSubLoss): void {
+    const { node, side, count } = loss
+    if (node !== undefined) {
+      const counts = this.#counts.get(node) ?? NO_LOSSES
+      const field = side === 'sender' ? 'dropped' : 'lost'
+      this.#counts.set(node, { ...counts, [field]: counts[field] + count })
+    }
+    this.#board.losses.add(loss)
+  }
+
+  readonly #gap = (node: NodeId, count: number): void => {
+    this.#board.local.pubsub.counts.gaps++
+    this.#lose({ name: this.#name, node, side: 'receiver', reason: 'gap', count })
     const users = [...this.#users].filter(({ options }) => !options.publishOnly)
-    if (users.map((user) => user.gap(node)).includes(true)) return
-    const name = local.nodeInfo(node)?.name
-    const text = `the pubsub ${JSON.stringify(this.#name)} may have missed messages of the node ${name === undefined ? node : `${name} (${node})`}. Listen to its event gap to handle that`
-    warnings.warn({ kind: 'gap', where: `${this.#name} ${node}`, text: () => text })
+    if (!users.map((user) => user.gap(node)).includes(true)) this.#board.losses.logGap(this.#name, node)
   }
 }

@@ -4,9 +4,10 @@ import type { Timer } from '../base/time/clock.ts'
 import type { NodeId } from '../core/frame.ts'
 import type { LocalNode } from '../tracker/local-node.ts'
 import type { Channel } from '../tracker/ports.ts'
+import type { PubSubLink } from '../tracker/pubsub-port.ts'
 import { decodePubSubMessage, type PubSubHello } from '../wire/pubsub-message.ts'
-import { BatchQueue, type Batch } from './batch-queue.ts'
-import { Patience, PATIENCE_MS } from './patience.ts'
+import { BatchQueue } from './batch-queue.ts'
+import { Patience, PROGRESS_LIMIT_MS } from './patience.ts'
 import { StreamWriter } from './stream-writer.ts'
 
 /** Pauses before a stream is opened again, ms. The first are short, because the receiver may just be learning of this sender. */
@@ -16,12 +17,13 @@ const GIVEN_UP = new Error('the sender has given up this stream')
 /** The way from a sender to one receiver. Messages stay in it until they are confirmed, so a broken channel loses none. */
 export class Outbox {
   readonly node: NodeId
+  readonly name: string | undefined
+  readonly queue = new BatchQueue()
   /** Why the last stream ended. */
   failure: Error | undefined
   readonly #local: LocalNode
   readonly #ids: Pick<PubSubHello, 'sender' | 'receiver' | 'series'>
   readonly #earlierAt: number | undefined
-  readonly #queue = new BatchQueue()
   readonly #patience: Patience
   /** `down`: it only counts messages, until the node returns. `closed`: the receiver takes no more. */
   #state: 'up' | 'down' | 'closed' = 'up'
@@ -35,22 +37,18 @@ export class Outbox {
   #unsent = 0
   #onEnd: (() => void) | undefined
 
-  /**
-   * @param earlierAt - when the sender last published a message that this outbox does not count
-   * @param dropped - messages that it counts, but does not get
-   */
+  /** @param earlierAt - when the sender last published a message that this outbox does not count */
   constructor(
     local: LocalNode,
     node: NodeId,
     ids: Pick<PubSubHello, 'sender' | 'receiver' | 'series'>,
     earlierAt: number | undefined,
-    dropped = 0,
   ) {
     this.#local = local
     this.node = node
     this.#ids = ids
     this.#earlierAt = earlierAt
-    this.#queue.skip(dropped)
+    this.name = local.nodeInfo(node)?.name
     this.#patience = new Patience(local.clock, () => this.#release())
   }
 
@@ -63,13 +61,8 @@ export class Outbox {
     return this.isWanted && this.#writer?.isOpen !== true
   }
 
-  get unconfirmed(): number {
-    return this.#queue.end - this.#queue.first
-  }
-
-  push(batch: Batch, maxBytes: number): void {
-    if (this.#state === 'up') this.#local.pubsub.counts.dropped += this.#queue.push(batch, maxBytes)
-    else this.#queue.skip(batch.count)
+  get way(): PubSubLink['way'] {
+    return this.#writer?.isOpen === true ? 'stream' : undefined
   }
 
   write(): void {
@@ -79,15 +72,15 @@ export class Outbox {
   /** Asks for a receipt, which frees the queue. Replaces a stream that answers nothing, although its connection stays. */
   tick(): void {
     const { broadcastPeriodMs, downPeriodMs } = this.#local.options
-    const isOwed = this.isMissing || this.unconfirmed > 0
+    const isOwed = this.isMissing || this.queue.length > 0
     if (isOwed) this.#writer?.write(true)
     this.#silentMs = isOwed && this.#opening !== undefined ? this.#silentMs + broadcastPeriodMs : 0
-    if (this.#silentMs > Math.max(downPeriodMs, 2 * PATIENCE_MS)) this.#reopen()
+    if (this.#silentMs > Math.max(downPeriodMs, 2 * PROGRESS_LIMIT_MS)) this.#reopen()
   }
 
   /** Resolves when the receiver has all that was pushed until now, or makes no progress. `write` must follow. */
   flushed(): Promise<void> | undefined {
-    const emptied = this.#patience.isOver ? undefined : this.#queue.emptied()
+    const emptied = this.#patience.isOver ? undefined : this.queue.emptied()
     if (emptied !== undefined) this.#patience.expect()
     return emptied
   }
@@ -111,19 +104,20 @@ export class Outbox {
       void this.#run((this.#opening = new AbortController()))
   }
 
-  /** Drops all messages. Those for a receiver that has closed do not count as dropped. */
-  giveUp(state: 'down' | 'closed', isLoss: boolean): void {
-    if (this.#state === 'closed') return
-    if (isLoss) this.#local.pubsub.counts.dropped += this.unconfirmed
+  /** Drops all messages, and returns their number. */
+  giveUp(state: 'down' | 'closed'): number {
+    if (this.#state === 'closed') return 0
+    const { length } = this.queue
     this.#state = state
-    this.#queue.confirm(this.#queue.end)
+    this.queue.confirm(this.queue.end)
     this.#hangUp()
     this.#patience.reset()
     this.#release()
+    return length
   }
 
   #release(): void {
-    this.#queue.release(this.#queue.end)
+    this.queue.release(this.queue.end)
     this.#onEnd?.()
   }
 
@@ -131,9 +125,9 @@ export class Outbox {
     this.#retry?.cancel()
     this.#opening?.abort(GIVEN_UP)
     this.#channel?.abort(GIVEN_UP)
-    this.#unsent = Math.max(this.#unsent, this.#writer?.isOpen === true ? this.#queue.next : 0)
+    this.#unsent = Math.max(this.#unsent, this.#writer?.isOpen === true ? this.queue.next : 0)
     this.#retry = this.#opening = this.#channel = this.#writer = undefined
-    this.#queue.rewind()
+    this.queue.rewind()
     this.#silentMs = 0
   }
 
@@ -159,7 +153,7 @@ export class Outbox {
 
   async #converse(channel: Channel): Promise<void> {
     const { clock, pubsub } = this.#local
-    const queue = this.#queue
+    const queue = this.queue
     const earlierMs = this.#earlierAt === undefined ? undefined : Math.ceil(clock.now() - this.#earlierAt)
     const hello = { ...this.#ids, first: queue.first, unsent: this.#unsent, earlierMs }
     const writer = new StreamWriter(clock, channel, queue, hello)
@@ -171,7 +165,7 @@ export class Outbox {
       if (this.#writer !== writer) return
       pubsub.parts.heard(this.node)
       const message = decodePubSubMessage(bytes)
-      if (message?.$case === 'closed') this.giveUp('closed', false)
+      if (message?.$case === 'closed') this.giveUp('closed')
       if (message?.$case !== 'receipt') continue
       queue.confirm(message.value.next)
       this.#silentMs = 0

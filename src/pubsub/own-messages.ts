@@ -1,10 +1,16 @@
+import { outsideRequests } from '../base/context.ts'
 import type { Timer } from '../base/time/clock.ts'
-import { BatchQueue } from './batch-queue.ts'
+import type { NodeId } from '../core/frame.ts'
+import { BatchQueue, isHole } from './batch-queue.ts'
 import { Source, type Audience } from './source.ts'
 
 /** The messages of a node for its own subscribers. They have a queue and a limit like those for any member, but need no stream. */
 export class OwnMessages {
   readonly queue = new BatchQueue()
+  readonly node: NodeId
+  readonly name: string
+  readonly isWanted = true
+  readonly way = undefined
   readonly #audience: Audience
   readonly #source: Source
   /** The delivery of a batch, while it pauses. */
@@ -13,28 +19,49 @@ export class OwnMessages {
   #isRunning = false
 
   constructor(audience: Audience) {
+    const { id, name } = audience.local.tracker
+    this.node = id
+    this.name = name
     this.#audience = audience
-    this.#source = new Source(audience, audience.local.tracker.id)
+    this.#source = new Source(audience, id)
   }
 
-  /**
-   * Delivers what was published until now. What the listeners publish waits for the next turn, so they cannot starve the event loop.
-   *
-   * @param isLast - does not pause, because the subscriptions are about to end
-   */
-  deliver(isLast = false): void {
-    if (this.#isRunning || this.#audience.subscriptions.isDelivering) return
+  /** The messages that no listener has got yet. */
+  get undelivered(): number {
+    return this.queue.end - Math.max(this.queue.first, this.#source.next)
+  }
+
+  /** Delivers what was published until now. What the listeners publish waits for the next turn, so they cannot starve the event loop. */
+  deliver(): void {
     const { queue } = this
+    if (this.#isRunning || queue.length === 0) return
     this.#turn?.cancel()
+    if (!this.#audience.subscriptions.isDelivering) this.#deliverSlice()
+    if (queue.length > 0)
+      this.#turn = outsideRequests(() => this.#audience.local.clock.setTimer(() => this.deliver(), 0))
+  }
+
+  stop(): void {
+    this.#turn?.cancel()
+    this.queue.confirm(this.queue.end)
+  }
+
+  #deliverSlice(): void {
+    const { queue } = this
     this.#isRunning = true
     for (const { end } = queue; queue.first < end;) {
-      this.#batch ??= this.#source.deliver(queue.next, queue.take()?.records ?? Buffer.of())
-      if (this.#batch.next().done === true) {
-        this.#batch = undefined
-        queue.confirm(this.#source.next)
-      } else if (!isLast) break
+      this.#batch ??= this.#begin()
+      if (this.#batch.next().done !== true) break
+      this.#batch = undefined
+      queue.confirm(this.#source.next)
     }
     this.#isRunning = false
-    if (queue.first < queue.end) this.#turn = this.#audience.local.clock.setTimer(() => this.deliver(), 0)
+  }
+
+  #begin(): Generator<undefined, void> {
+    const { queue } = this
+    const first = queue.next
+    const batch = queue.take()
+    return this.#source.deliver(batch && isHole(batch) ? queue.next : first, batch?.records ?? Buffer.of())
   }
 }

@@ -2,7 +2,7 @@ import type { Clock, Timer } from '../base/time/clock.ts'
 import { setDeadline } from '../base/time/deadline.ts'
 
 /** How long a member may make no progress before nobody waits for it. It covers a long pause for garbage collection, and a dial. */
-export const PATIENCE_MS = 5_000
+export const PROGRESS_LIMIT_MS = 5_000
 
 /** The time limit for one other member. Once it is over, it stays so until that member makes progress. So it delays callers once. */
 export class Patience {
@@ -18,7 +18,7 @@ export class Patience {
 
   /** The member owes something. Does nothing if the time runs already. */
   expect(): void {
-    this.#timer ??= setDeadline(this.#clock, this.#expire, PATIENCE_MS)
+    this.#timer ??= setDeadline(this.#clock, this.#expire, PROGRESS_LIMIT_MS)
   }
 
   /** The member has made progress, or owes nothing any more. */

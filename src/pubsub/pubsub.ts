@@ -11,12 +11,14 @@ import type { PubSubDriver } from '../tracker/pubsub-port.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import type { AnyTopics, MetaOf } from '../tracker/types.ts'
 import { WIRE_LIMITS } from '../wire/limits.ts'
-import type { Member, User } from './member.ts'
+import type { PubSubMember, User } from './member.ts'
 import { resolvePubSubOptions, type PubSubOptions } from './options.ts'
 import { draftOf } from './records.ts'
-import type { Listener } from './subscriptions.ts'
+import type { Listener, Subscriber } from './topic-listeners.ts'
 import { Switchboard } from './switchboard.ts'
 import type { Payload, PublishOptions, PubSubEvents, PubSubMessage } from './types.ts'
+
+const PUBLISH_OPTIONS = ['event', 'to']
 
 /**
  * Sends messages to the subscribers of a topic on all members. Nothing is stored. A message arrives at most once, and in the order
@@ -26,40 +28,43 @@ import type { Payload, PublishOptions, PubSubEvents, PubSubMessage } from './typ
  */
 export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
   readonly #local: LocalNode
-  readonly #member: Member
+  readonly #member: PubSubMember
   readonly #user: User
-  /** The function that ends each subscription. */
-  readonly #ends = new Set<() => void>()
+  readonly #subscriber: Subscriber = { ends: new Set(), onlyOf: undefined }
   readonly #watchers = new Set<() => void>()
   readonly #ready: PromiseWithResolvers<boolean> = Promise.withResolvers()
   readonly #detach: () => void
   #closing: Promise<void> | undefined
+  /** `delivering`: it closes, but its subscribers still get the last messages of this node, and may answer them. */
+  #state: 'open' | 'delivering' | 'left' = 'open'
+  #isClosedByProgram = false
 
   /** @internal Use `createPubSub`. */
   constructor(local: LocalNode, given: PubSubOptions) {
     super(['gap', 'problem', 'close'])
     const options = resolvePubSubOptions(given)
     this.#local = local
-    this.#checkOpen()
+    if (local.tracker.closed) throw closedError()
     // It may come from another copy of this package.
     const board = (local.pubsub.driver ??= new Switchboard(local)) as PubSubDriver &
       Pick<Switchboard, 'memberOf'>
     this.#member = board.memberOf(options.name)
     this.#user = {
       options,
+      ready: () => this.#ready.resolve(true),
       gap: (node) => this.closed || this.dispatch('gap', { node }),
       problem: (event) => this.closed || this.dispatch('problem', event),
       membersChanged: () => this.#watchers.forEach((watcher) => watcher()),
     }
     local.closeHooks.add(this.#onNodeClosing)
     // A node that finds its id in use by another process closes without hooks.
-    this.#detach = local.tracker.attach(this)
-    void this.#member.join(this.#user).then(this.#ready.resolve)
+    this.#detach = local.tracker.attach({ close: () => this.#close() })
+    this.#member.join(this.#user)
   }
 
   /** True after `close`, and when the node is closing. */
   get closed(): boolean {
-    return this.#closing !== undefined || this.#local.tracker.closed
+    return this.#state !== 'open' || this.#local.tracker.closed
   }
 
   /** @internal The id of this node. */
@@ -109,11 +114,11 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
       throw argumentError('The listener', listener, 'must be a function')
     const until = monitorsOfSubscription(listener, options.until)
     if (until.some(({ closed }) => closed)) return subscription(() => undefined)
-    this.#checkOpen()
+    if (this.closed && !this.#isAnswering) throw closedError()
     const { receiver } = this.#member
     if (receiver === undefined || this.#user.options.publishOnly)
       throw argumentError('The topic', topic, 'a pubsub with the option publishOnly cannot subscribe')
-    return subscription(receiver.subscriptions.add(topic, listener as Listener, until, this.#ends))
+    return subscription(receiver.subscriptions.add(topic, listener as Listener, until, this.#subscriber))
   }
 
   /**
@@ -123,22 +128,31 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
    * A payload is a `Uint8Array` or JSON, of at most 4 MiB. Fields that are `undefined` are left out, and `toJSON` is called. What
    * JSON would change, such as `NaN` or a `Map`, is refused.
    *
-   * Throws `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_LIMIT_EXCEEDED` and `ROLLCALL_CLOSED`. Then nothing is sent.
+   * Throws `ROLLCALL_INVALID_ARGUMENT`, and `ROLLCALL_CLOSED` after `close`. Throws `ROLLCALL_LIMIT_EXCEEDED` for a long payload, and
+   * when the messages of one turn of the event loop exceed `maxQueueBytes`: await `flush`, and go on. Then nothing is sent.
+   *
+   * A stop of the node never makes it throw. What cannot be sent any more is dropped, counted and logged.
    */
   publish<Topic extends string>(
     topic: Topic,
     payload: MetaOf<Topics, Topic, Payload | object>,
     options?: PublishOptions,
   ): void {
-    if (options !== undefined) checkOptions(options, ['event', 'to'])
-    const { event, to } = options ?? {}
-    checkName('topic', topic, WIRE_LIMITS.maxKeyBytes)
-    if (event !== undefined) checkName('event', event, WIRE_LIMITS.maxKeyBytes)
-    if (to !== undefined) checkName('to', to, WIRE_LIMITS.maxOwnerBytes)
-    // A getter of the payload may publish or close, so nothing is changed or decided before this.
-    const draft = draftOf(topic, event ?? 'message', payload)
-    this.#checkOpen()
-    this.#member.sender.publish(draft, to)
+    this.#publish(topic, payload, options, true)
+  }
+
+  /** @internal As `publish`, for callers that cannot wait. Above `maxQueueBytes` in one turn, the message is dropped, counted and logged. */
+  offer<Topic extends string>(
+    topic: Topic,
+    payload: MetaOf<Topics, Topic, Payload | object>,
+    options?: PublishOptions,
+  ): void {
+    this.#publish(topic, payload, options, false)
+  }
+
+  /** @internal As `flush`, but it waits only for this member. */
+  flushTo(node: NodeId): Promise<void> {
+    return this.#closing ?? this.#member.flush(node)
   }
 
   /**
@@ -150,17 +164,13 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
   }
 
   /**
-   * Gives the subscribers the last messages of this node, unless one of them makes this call, and ends the subscriptions. Resolves
-   * when the other members have these messages too, with the limit of `flush`. The node stays open. A pubsub also closes with its
-   * node. Idempotent. Never rejects.
+   * Gives the subscribers the last messages of this node, and ends the subscriptions. Until then, only their listeners may publish.
+   * Resolves when the other members have these messages too, with the limit of `flush`. The node stays open. A pubsub also closes with
+   * its node. Idempotent. Never rejects.
    */
   close(): Promise<void> {
-    const { sender, receiver } = this.#member
-    if (!this.closed) {
-      sender.seal()
-      receiver?.own.deliver(true)
-    }
-    return (this.#closing ??= outsideRequests(() => this.#close()))
+    this.#isClosedByProgram = true
+    return this.#close()
   }
 
   /** For `using`, which does not wait for the other members. */
@@ -172,21 +182,56 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
     return this.close()
   }
 
-  readonly #onNodeClosing = (): { readonly work: Promise<void> } => ({ work: this.close() })
+  #publish(topic: string, payload: unknown, options: PublishOptions | undefined, mayRefuse: boolean): void {
+    if (options !== undefined) checkOptions(options, PUBLISH_OPTIONS)
+    const { event, to } = options ?? {}
+    checkName('topic', topic, WIRE_LIMITS.maxKeyBytes)
+    if (event !== undefined) checkName('event', event, WIRE_LIMITS.maxKeyBytes)
+    if (to !== undefined) checkName('to', to, WIRE_LIMITS.maxKeyBytes)
+    // A getter of the payload may publish or close, so nothing is changed or decided before this.
+    const draft = draftOf(topic, event ?? 'message', payload)
+    if (this.#isClosedByProgram && !this.#isAnswering) throw closedError()
+    const isStopping = this.#state !== 'open' || this.#local.pubsub.isStopping
+    if (this.#state === 'left') this.#member.drop('stopped', 1)
+    else this.#member.sender.publish(draft, to, mayRefuse && !isStopping)
+  }
 
-  async #close(): Promise<void> {
-    for (const end of this.#ends) end()
+  get #isAnswering(): boolean {
+    return this.#state === 'delivering' && this.#member.receiver?.subscriptions.isDelivering === true
+  }
+
+  readonly #onNodeClosing = (): { readonly work: Promise<void> } => ({ work: this.#close() })
+
+  #close(): Promise<void> {
+    if (this.#closing !== undefined) return this.#closing
+    // A listener may call `close` again, before `#leave` has returned.
+    const { promise, resolve } = outsideRequests(() => Promise.withResolvers<void>())
+    this.#closing = promise
+    resolve(outsideRequests(() => this.#leave()))
+    return promise
+  }
+
+  async #leave(): Promise<void> {
+    const member = this.#member
+    const own = this.#subscriber.ends.size > 0 ? member.receiver?.own : undefined
+    this.#state = 'delivering'
+    this.#subscriber.onlyOf = this.id
     this.#ready.resolve(false)
-    await this.#member.leave(this.#user)
+    member.sender.seal()
+    const delivered = own?.queue.emptied()
+    own?.deliver()
+    if (own?.queue.awaited !== 0 && delivered !== undefined) await delivered
+    this.#state = 'left'
+    for (const end of this.#subscriber.ends) end()
+    await member.leave(this.#user)
     this.#local.closeHooks.delete(this.#onNodeClosing)
     this.#detach()
     this.dispatch('close')
   }
-
-  #checkOpen(): void {
-    if (this.closed) throw new RollcallError('ROLLCALL_CLOSED', 'the pubsub or its node is closed')
-  }
 }
+
+const closedError = (): RollcallError =>
+  new RollcallError('ROLLCALL_CLOSED', 'the pubsub or its node is closed')
 
 /**
  * Creates a pubsub on a tracker or a registry. One serves all topics of a process. Several of one name on one node share their

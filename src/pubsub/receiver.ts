@@ -5,19 +5,19 @@ import type { ListedEnd } from '../tracker/pubsub-port.ts'
 import { Inbox, type InboxOwner, type Incoming } from './inbox.ts'
 import { OwnMessages } from './own-messages.ts'
 import { keyOf } from './sender.ts'
-import { Subscriptions } from './subscriptions.ts'
+import { TopicListeners } from './topic-listeners.ts'
 
 export interface ReceiverParts {
   /** The ends of other nodes. */
   readonly listed: () => readonly ListedEnd[]
-  readonly gap: (node: NodeId) => void
+  readonly gap: (node: NodeId, count: number) => void
 }
 
 /** Takes the messages of all senders of one name, also those of this node, and gives them to the subscribers. */
 export class Receiver implements InboxOwner {
   readonly local: LocalNode
   readonly end: PubSubEnd
-  readonly subscriptions = new Subscriptions()
+  readonly subscriptions = new TopicListeners()
   /** By `keyOf` of their senders. */
   readonly links = new Map<string, Inbox>()
   readonly own: OwnMessages
@@ -41,8 +41,8 @@ export class Receiver implements InboxOwner {
     return this.#ready.promise
   }
 
-  gap(node: NodeId): void {
-    if (!this.#isStopped) this.#parts.gap(node)
+  gap(node: NodeId, count: number): void {
+    if (!this.#isStopped) this.#parts.gap(node, count)
   }
 
   /** After a pause of this node, a sender is noted at once, because the news of its end may follow in the same turn. */
@@ -85,7 +85,7 @@ export class Receiver implements InboxOwner {
 
   stop(): void {
     this.#isStopped = true
-    this.own.queue.confirm(this.own.queue.end)
+    this.own.stop()
     for (const inbox of this.links.values()) inbox.stop()
     this.links.clear()
     this.#ready.resolve()

@@ -49,6 +49,9 @@ export function draftOf(topic: string, event: string, payload: unknown): Draft {
   return { text: `${topic}\t${event}\t${body}`, bytes, mostBytes }
 }
 
+export const lengthOf = ({ text, bytes }: Draft): number =>
+  HEADER_BYTES + Buffer.byteLength(text) + (bytes?.length ?? 0)
+
 /** Returns where the record ends. */
 export function writeRecord({ text, bytes }: Draft, target: Buffer, at: number): number {
   const textBytes = target.write(text, at + HEADER_BYTES)

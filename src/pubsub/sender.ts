@@ -1,101 +1,123 @@
 import { outsideRequests } from '../base/context.ts'
+import { RollcallError } from '../base/errors.ts'
 import type { Timer } from '../base/time/clock.ts'
 import { sleep } from '../base/time/waits.ts'
 import type { NodeId } from '../core/frame.ts'
 import type { LocalNode } from '../tracker/local-node.ts'
 import type { PubSubEnd } from '../tracker/membership/node-entry.ts'
 import type { ListedEnd } from '../tracker/pubsub-port.ts'
-import { BatchQueue, type Batch } from './batch-queue.ts'
+import { BatchQueue, isHole, type Batch } from './batch-queue.ts'
+import { BatchWriter } from './batch-writer.ts'
+import type { DropReason } from './losses.ts'
 import { Outbox } from './outbox.ts'
 import type { OwnMessages } from './own-messages.ts'
-import { writeRecord, type Draft } from './records.ts'
+import type { Draft } from './records.ts'
 
-const BATCH_BYTES = 64 * 1024
-
-export interface SenderParts {
+export interface MessageSenderParts {
   /** The ends of other nodes. The same array until they change. */
   readonly listed: () => readonly ListedEnd[]
   /** Undefined if this node only publishes. */
   readonly own: () => OwnMessages | undefined
+  /** Calls no code of the program. */
+  readonly drop: (reason: DropReason, count: number, node?: NodeId) => void
+  /** The queue of this member has begun to overflow. Never called from within `publish`. */
+  readonly overflows: (node: NodeId) => void
 }
 
-/** Collects the messages of one turn of the event loop in batches, and gives those to the outbox of each member. */
-export class Sender {
+interface Addressee {
+  readonly node: NodeId
+  readonly name: string | undefined
+}
+
+/** All batches so far, for members that this node has yet to learn of. */
+interface Early {
+  readonly queue: BatchQueue
+  /** The receivers that have got them, by `keyOf`. One that is forgotten and returns must not get them again. */
+  readonly served: Map<string, Addressee>
+  hasOwnReceiver: boolean
+}
+
+/** Gives the batches of this node to the outbox of each member. */
+export class MessageSender {
   readonly end: PubSubEnd
   /** By `keyOf` of their receivers. */
   readonly links = new Map<string, Outbox>()
   maxQueueBytes = 0
   readonly #local: LocalNode
-  readonly #parts: SenderParts
+  readonly #parts: MessageSenderParts
+  readonly #self: Addressee
+  readonly #batches: BatchWriter
+  /** The members whose queues have begun to overflow in this turn. */
+  readonly #overflowing: NodeId[] = []
   #listed: readonly ListedEnd[] | undefined
-  /** All batches so far, for members that this node has yet to learn of. Undefined once it knows them all. */
-  #early: BatchQueue | undefined = new BatchQueue()
-  /** The receivers that have got them. One that is forgotten and returns must not get them again. */
-  readonly #served = new Set<string>()
+  /** Undefined once this node knows all members. */
+  #early: Early | undefined = { queue: new BatchQueue(), served: new Map(), hasOwnReceiver: false }
   /** When the last batch was made. */
   #publishedAt: number | undefined
   #series = 0
-  /** The batch that is being filled. */
-  #scratch: Buffer | undefined
-  #length = 0
-  #count = 0
-  #to: NodeId | undefined
   #turn: Timer | undefined
   #isStopped = false
 
-  constructor(local: LocalNode, end: PubSubEnd, parts: SenderParts) {
+  constructor(local: LocalNode, end: PubSubEnd, parts: MessageSenderParts) {
     this.#local = local
     this.end = end
     this.#parts = parts
+    this.#self = { node: local.tracker.id, name: local.tracker.name }
+    this.#batches = new BatchWriter(local.clock, (batch) => this.#hand(batch))
   }
 
-  publish(draft: Draft, to: NodeId | undefined): void {
-    if (to !== this.#to || this.#length + draft.mostBytes > BATCH_BYTES) this.seal()
-    this.#to = to
-    this.#local.pubsub.counts.sent++
-    if (draft.mostBytes > BATCH_BYTES / 2) {
-      this.seal()
-      const records = Buffer.allocUnsafeSlow(draft.mostBytes)
-      this.#hand({ records: records.subarray(0, writeRecord(draft, records, 0)), count: 1, to })
-    } else {
-      this.#length = writeRecord(draft, (this.#scratch ??= Buffer.allocUnsafeSlow(BATCH_BYTES)), this.#length)
-      this.#count++
+  /** @param mayThrow - a message that does not fit into this turn is refused with `ROLLCALL_LIMIT_EXCEEDED`, and not dropped */
+  publish(draft: Draft, to: string | undefined, mayThrow: boolean): void {
+    if (this.#isStopped) return this.#parts.drop('stopped', 1)
+    if (!this.#batches.add(draft, to, this.maxQueueBytes)) {
+      if (mayThrow) throw burstError(this.maxQueueBytes)
+      this.#batches.omit(to)
     }
-    this.#writeSoon()
+    this.#local.pubsub.counts.sent++
+    return this.#writeSoon()
   }
 
-  /** Ends the batch that is being filled. */
+  /** Puts all that was published until now into the queues. */
   seal(): void {
-    if (this.#count === 0) return
-    // A part of Node's pool would keep all of the pool in memory, and the limit of a queue would not hold.
-    const records = Buffer.allocUnsafeSlow(this.#length)
-    this.#scratch?.copy(records, 0, 0, this.#length)
-    const count = this.#count
-    this.#length = this.#count = 0
-    this.#hand({ records, count, to: this.#to })
+    this.#batches.sealAll()
   }
 
   /** Whether messages wait for members that are still unknown. */
   get isHolding(): boolean {
-    return this.#early !== undefined && this.#early.end + this.#count > 0
+    return this.#early !== undefined && this.#early.queue.end + this.#batches.count > 0
   }
 
-  /** This node knows all members now. */
-  knowsMembers(): void {
-    this.update()
-    this.#early = undefined
-    this.#served.clear()
-  }
-
-  /** Resolves when each known member has all messages so far, or makes no progress. */
-  async flush(): Promise<void> {
+  /**
+   * Keeps no more messages for unknown members, and counts those that nobody has got.
+   *
+   * @param hasJoined - false if there may well be members that this node has not found
+   */
+  stopHolding(hasJoined: boolean): void {
     this.seal()
     this.update()
+    if (this.#early === undefined) return
+    const { queue, served, hasOwnReceiver } = this.#early
+    this.#early = undefined
+    const reached = [...served.values()]
+    const isFound = hasJoined || reached.length > 0
+    const isGiven = (batch: Batch): boolean =>
+      reached.some((each) => this.#isFor(batch, each)) ||
+      (hasOwnReceiver && (isFound || batch.to !== undefined) && this.#isFor(batch, this.#self))
+    let count = reached.length > 0 || (isFound && hasOwnReceiver) ? 0 : queue.first
+    for (const batch of queue.toArray()) if (!isHole(batch) && !isGiven(batch)) count += batch.count
+    this.#parts.drop(isFound ? 'no-member' : 'not-joined', count)
+  }
+
+  /** Resolves when each known member, or only this one, has all messages so far, or makes no progress. */
+  async flush(only?: NodeId): Promise<void> {
+    this.seal()
+    this.update()
+    const isAsked = ({ node }: Addressee): boolean => only === undefined || node === only
     const waits = [
       // Otherwise a loop of `publish` and `flush` would starve the event loop while nobody receives.
       this.#turn && sleep(this.#local.clock, 0),
-      ...this.links.values().map((outbox) => outbox.flushed()),
-      this.#parts.own()?.queue.emptied(),
+      ...this.links.values().map((outbox) => (isAsked(outbox) ? outbox.flushed() : undefined)),
+      isAsked(this.#self) ? this.#parts.own()?.queue.emptied() : undefined,
     ].filter((wait) => wait !== undefined)
     if (waits.length > 0) this.#writeSoon()
     await Promise.all(waits)
@@ -123,18 +145,13 @@ export class Sender {
 
   stop(): void {
     this.#isStopped = true
+    this.stopHolding(this.#local.catchingUp.knowsCluster)
     this.#turn?.cancel()
     this.#turn = undefined
-    for (const outbox of this.links.values()) {
-      // A member that has been cut off for the whole life of this sender cannot know of the loss.
-      if (outbox.unconfirmed > 0)
-        this.#local.warn(
-          `the pubsub ${JSON.stringify(this.end.name)} has closed, and the node ${outbox.node} has not confirmed its last ${outbox.unconfirmed} messages`,
-        )
-      outbox.giveUp('closed', true)
-    }
+    // A member that has been cut off for the whole life of this sender cannot know of the loss.
+    for (const outbox of this.links.values())
+      this.#parts.drop('unconfirmed', outbox.giveUp('closed'), outbox.node)
     this.links.clear()
-    this.#early = undefined
   }
 
   #follow(listed: readonly ListedEnd[]): void {
@@ -143,34 +160,58 @@ export class Sender {
     )
     for (const [key, outbox] of this.links) {
       if (receivers.has(key)) continue
-      outbox.giveUp('closed', false)
+      outbox.giveUp('closed')
       this.links.delete(key)
     }
     for (const [key, end] of receivers) {
       if (end.status === 'up') this.links.getOrInsertComputed(key, () => this.#newOutbox(end)).connect()
-      else this.links.get(key)?.giveUp('down', true)
+      else this.#parts.drop('down', this.links.get(key)?.giveUp('down') ?? 0, end.node)
     }
   }
 
   #newOutbox({ node, id }: ListedEnd): Outbox {
     const ids = { sender: this.end.id, receiver: id, series: this.#series++ }
     const key = keyOf({ node, id })
-    const early = this.#served.has(key) ? undefined : this.#early
-    if (early !== undefined) this.#served.add(key)
-    const outbox = new Outbox(this.#local, node, ids, early ? undefined : this.#publishedAt, early?.first)
-    for (const batch of early?.toArray() ?? []) if (isFor(batch, node)) outbox.push(batch, this.maxQueueBytes)
+    const early = this.#early?.served.has(key) === false ? this.#early : undefined
+    const outbox = new Outbox(this.#local, node, ids, early ? undefined : this.#publishedAt)
+    if (early === undefined) return outbox
+    early.served.set(key, { node, name: outbox.name })
+    outbox.queue.skip(early.queue.first)
+    this.#parts.drop('overflow', early.queue.first, node)
+    for (const batch of early.queue.toArray()) this.#give(batch, outbox)
     return outbox
   }
 
   #hand(batch: Batch): void {
-    const { maxQueueBytes } = this
-    const { clock, tracker, pubsub } = this.#local
     this.update()
-    for (const outbox of this.links.values()) if (isFor(batch, outbox.node)) outbox.push(batch, maxQueueBytes)
-    if (isFor(batch, tracker.id))
-      pubsub.counts.dropped += this.#parts.own()?.queue.push(batch, maxQueueBytes) ?? 0
-    this.#publishedAt = clock.now()
-    this.#early?.push(batch, maxQueueBytes)
+    const own = this.#parts.own()
+    let isGiven = own !== undefined && this.#give(batch, own)
+    for (const outbox of this.links.values()) if (this.#give(batch, outbox)) isGiven = true
+    this.#publishedAt = batch.at
+    if (this.#early !== undefined) {
+      this.#early.queue.push(batch, this.maxQueueBytes)
+      this.#early.hasOwnReceiver ||= own !== undefined
+    } else if (!isGiven) this.#parts.drop('no-member', batch.count)
+  }
+
+  /** Returns whether the batch now waits for this member. */
+  #give(batch: Batch, member: Outbox | OwnMessages): boolean {
+    if (!this.#isFor(batch, member)) return false
+    const { queue, node } = member
+    if (!member.isWanted) {
+      queue.skip(batch.count)
+      return false
+    }
+    const { isOverflowing } = queue
+    this.#parts.drop('overflow', queue.push(batch, this.maxQueueBytes), node)
+    if (isHole(batch)) this.#parts.drop('burst', batch.count, node)
+    if (queue.isOverflowing && !isOverflowing) this.#overflowing.push(node)
+    return true
+  }
+
+  /** A node that gives itself the id of another as its name does not get the messages of that one. */
+  #isFor({ to }: Batch, { node, name }: Addressee): boolean {
+    return to === undefined || to === node || (to === name && this.#local.nodeInfo(to) === undefined)
   }
 
   #writeSoon(): void {
@@ -179,13 +220,18 @@ export class Sender {
 
   readonly #write = (): void => {
     this.#turn = undefined
-    this.seal()
+    this.#batches.endTurn()
     for (const outbox of this.links.values()) outbox.write()
     this.#parts.own()?.deliver()
+    for (const node of this.#overflowing.splice(0)) this.#parts.overflows(node)
   }
 }
 
-const isFor = ({ to }: Batch, node: NodeId): boolean => to === undefined || to === node
+const burstError = (maxQueueBytes: number): RollcallError =>
+  new RollcallError(
+    'ROLLCALL_LIMIT_EXCEEDED',
+    `the messages of this turn of the event loop exceed maxQueueBytes, which is ${maxQueueBytes}. This one was not sent. Await flush(), and publish it again`,
+  )
 
 /** Names an end in the whole cluster. Each node chooses its own ids, and no node id has a line feed. */
 export const keyOf = ({ node, id }: Pick<ListedEnd, 'node' | 'id'>): string => `${node}\n${id}`

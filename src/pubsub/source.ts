@@ -1,7 +1,7 @@
 import type { NodeId } from '../core/frame.ts'
 import type { LocalNode } from '../tracker/local-node.ts'
 import { endOfRecord, readRecord } from './records.ts'
-import type { Subscriptions } from './subscriptions.ts'
+import type { TopicListeners } from './topic-listeners.ts'
 
 /** After so much time in listeners for one sender, the event loop gets a turn: for probes, and for the other senders. */
 const SLICE_MS = 2
@@ -9,8 +9,9 @@ const SLICE_MS = 2
 /** Where the messages of all senders go. */
 export interface Audience {
   readonly local: LocalNode
-  readonly subscriptions: Subscriptions
-  gap(node: NodeId): void
+  readonly subscriptions: TopicListeners
+  /** @param count - the number of lost messages, or 0 if that is unknown */
+  gap(node: NodeId, count: number): void
 }
 
 /** The messages of one sender, by their numbers. The only way to a listener, so each passes at most once and in order (M1, M3). */
@@ -28,10 +29,10 @@ export class Source {
 
   /** No message below this number will come any more. */
   skipTo(number: number): void {
-    if (number <= this.next) return
-    this.#audience.local.pubsub.counts.lost += number - this.next
+    const count = number - this.next
+    if (count <= 0) return
     this.next = number
-    this.#audience.gap(this.node)
+    this.#audience.gap(this.node, count)
   }
 
   /** Yields whenever the event loop needs a turn. Throws `ROLLCALL_FRAME_INVALID`. */

@@ -5,7 +5,7 @@ import { MAX_PUBSUB_BYTES } from '../core/scale.ts'
 import type { Channel } from '../tracker/ports.ts'
 import { LinkWindow } from '../transports/shared/link-window.ts'
 import { encodePubSubMessage, type PubSubHello, type PubSubMessage } from '../wire/pubsub-message.ts'
-import type { BatchQueue } from './batch-queue.ts'
+import { isHole, type BatchQueue } from './batch-queue.ts'
 
 /** Probes and beats share the connection. They wait at most `queueMs` behind messages, or for 8 KiB on a very slow link. */
 const WINDOW = { firstBytes: 16 * 1024, leastBytes: 8 * 1024, queueMs: 200 }
@@ -58,6 +58,7 @@ export class StreamWriter {
     const queue = this.#queue
     const halfWindow = Math.floor(this.#window.bytes / 2)
     const pieceBytes = Math.min(MAX_PIECE_BYTES, halfWindow)
+    const followsHole = this.#rest.length === 0 && this.#skipHoles()
     if (this.#rest.length === 0) this.#takeBatches(pieceBytes)
     const data = this.#rest.subarray(0, pieceBytes)
     const more = data.length < this.#rest.length
@@ -65,7 +66,7 @@ export class StreamWriter {
     this.#window.wrote(data.length)
     const wanted = asks ? queue.next : queue.awaited
     const isAwaited = !more && this.#askedEnd < wanted && wanted <= queue.next
-    const ask = isAwaited || this.#window.unaskedBytes >= halfWindow
+    const ask = isAwaited || followsHole || this.#window.unaskedBytes >= halfWindow
     if (ask) {
       this.#askedEnd = more ? this.#first : queue.next
       this.#ask()
@@ -77,6 +78,14 @@ export class StreamWriter {
     }
   }
 
+  /** The number in the next piece shows them to the receiver, even if that piece is empty. */
+  #skipHoles(): boolean {
+    const queue = this.#queue
+    const { next } = queue
+    for (let batch; (batch = queue.peek()) !== undefined && isHole(batch);) queue.take()
+    return queue.next > next
+  }
+
   /** Takes one batch, and further ones while they fit into the piece. */
   #takeBatches(pieceBytes: number): void {
     const queue = this.#queue
@@ -84,7 +93,7 @@ export class StreamWriter {
     this.#first = queue.next
     for (let bytes = 0, batch; (batch = queue.peek()) !== undefined; queue.take()) {
       bytes += batch.records.length
-      if (parts.length > 0 && bytes > pieceBytes) break
+      if (isHole(batch) || (parts.length > 0 && bytes > pieceBytes)) break
       parts.push(batch.records)
     }
     this.#rest = parts.length > 1 ? Buffer.concat(parts) : (parts[0] ?? NOTHING)

@@ -5,15 +5,15 @@ import { setDeadline } from '../base/time/deadline.ts'
 import { waitAtMost } from '../base/time/waits.ts'
 import type { NodeId } from '../core/frame.ts'
 import type { LocalNode } from '../tracker/local-node.ts'
-import { RepeatedWarnings } from '../tracker/log/repeated-warnings.ts'
 import { MAX_PUBSUB_ENDS, type PubSubEnd } from '../tracker/membership/node-entry.ts'
 import type { Channel } from '../tracker/ports.ts'
-import type { ListedEnd, PubSubDriver } from '../tracker/pubsub-port.ts'
+import type { ListedEnd, PubSubDriver, PubSubLink } from '../tracker/pubsub-port.ts'
 import { decodePubSubMessage, encodePubSubMessage } from '../wire/pubsub-message.ts'
-import { Member, type Board } from './member.ts'
-import { PATIENCE_MS } from './patience.ts'
+import { Losses } from './losses.ts'
+import { PubSubMember, type Board } from './member.ts'
+import { PROGRESS_LIMIT_MS } from './patience.ts'
 import { Receiver } from './receiver.ts'
-import type { Sender } from './sender.ts'
+import type { MessageSender } from './sender.ts'
 
 /** Two dials that get no answer take as long. */
 const UNREACHED_MS = 10_000
@@ -23,10 +23,10 @@ const BROKEN_RULES: ReadonlySet<string> = new Set(['ROLLCALL_FRAME_INVALID', 'RO
 
 /** All pubsubs of one node. It announces their ends, follows those of other nodes, and leads each stream to its receiver. */
 export class Switchboard implements PubSubDriver, Board {
-  readonly members = new Map<string, Member>()
-  readonly warnings: RepeatedWarnings
+  readonly members = new Map<string, PubSubMember>()
+  readonly losses: Losses
   readonly local: LocalNode
-  readonly #ends = new Set<Sender | Receiver>()
+  readonly #ends = new Set<MessageSender | Receiver>()
   #listed: Map<string, ListedEnd[]> | undefined
   #turn: Timer | undefined
   /** For how long each member has had no stream, although it answers others. */
@@ -34,10 +34,11 @@ export class Switchboard implements PubSubDriver, Board {
   #serial = 0
   /** An announcement does not wait for the next beat. But those of one turn share a beat. */
   #isUnsent = false
+  #awaitsReadiness = false
 
   constructor(local: LocalNode) {
     this.local = local
-    this.warnings = new RepeatedWarnings(local.clock, local.warn)
+    this.losses = new Losses(local)
   }
 
   listed(name: string): readonly ListedEnd[] {
@@ -46,7 +47,7 @@ export class Switchboard implements PubSubDriver, Board {
   }
 
   /** Throws `ROLLCALL_LIMIT_EXCEEDED`. */
-  memberOf(name: string): Member {
+  memberOf(name: string): PubSubMember {
     if (
       this.members.has(name) ||
       this.#ends
@@ -54,12 +55,12 @@ export class Switchboard implements PubSubDriver, Board {
         .filter(({ end }) => end.role === 'sender')
         .toArray().length < MAX_NAMES
     )
-      return this.members.getOrInsertComputed(name, () => new Member(this, name))
+      return this.members.getOrInsertComputed(name, () => new PubSubMember(this, name))
     const message = `a node may have pubsubs of ${MAX_NAMES} names, those that are closing included. Use topics instead`
     throw new RollcallError('ROLLCALL_LIMIT_EXCEEDED', message)
   }
 
-  add<End extends Sender | Receiver>(
+  add<End extends MessageSender | Receiver>(
     name: string,
     role: PubSubEnd['role'],
     create: (end: PubSubEnd) => End,
@@ -70,7 +71,7 @@ export class Switchboard implements PubSubDriver, Board {
     return end
   }
 
-  remove(end: Sender | Receiver): void {
+  remove(end: MessageSender | Receiver): void {
     end.stop()
     this.#ends.delete(end)
   }
@@ -79,6 +80,20 @@ export class Switchboard implements PubSubDriver, Board {
     this.#isUnsent = true
     this.changed()
     this.local.pubsub.parts.announce(Array.from(this.#ends, ({ end }) => end))
+  }
+
+  /** All members share one wait, because it cannot be cancelled, and never ends on a node that does not join. */
+  awaitReadiness(): void {
+    if (this.#awaitsReadiness) return
+    this.#awaitsReadiness = true
+    void this.local.readiness.wait(true).then((isReady) => {
+      this.#awaitsReadiness = false
+      if (isReady) for (const member of this.members.values()) void member.nodeReady()
+    })
+  }
+
+  links(): PubSubLink[] {
+    return [...this.members.values()].flatMap((member) => member.links())
   }
 
   changed(): void {
@@ -123,9 +138,13 @@ export class Switchboard implements PubSubDriver, Board {
   }
 
   stop(): void {
+    for (const { sender, receiver, drop } of this.members.values()) {
+      sender.seal()
+      drop('unconfirmed', receiver?.own.undelivered ?? 0, this.local.tracker.id)
+    }
     for (const end of this.#ends) this.remove(end)
     this.#turn?.cancel()
-    this.warnings.stop()
+    this.losses.stop()
   }
 
   #update(): void {
@@ -156,7 +175,7 @@ export class Switchboard implements PubSubDriver, Board {
 
   async #serve(peer: NodeId, channel: Channel): Promise<void> {
     const reader = channel.messages[Symbol.asyncIterator]()
-    const timer = setDeadline(this.local.clock, () => channel.abort(REFUSED), PATIENCE_MS)
+    const timer = setDeadline(this.local.clock, () => channel.abort(REFUSED), PROGRESS_LIMIT_MS)
     const first = await reader.next().finally(() => timer.cancel())
     const message = first.done === true ? undefined : decodePubSubMessage(first.value)
     if (message?.$case !== 'hello') return
@@ -165,6 +184,6 @@ export class Switchboard implements PubSubDriver, Board {
     if (receiver instanceof Receiver && !(await receiver.accept(peer, { hello, channel, reader }))) return
     await channel.send(encodePubSubMessage({ $case: 'closed', value: true }))
     // An abort could overtake that message. So the sender aborts, when it has read it.
-    await waitAtMost(this.local.clock, PATIENCE_MS, reader.next())
+    await waitAtMost(this.local.clock, PROGRESS_LIMIT_MS, reader.next())
   }
 }

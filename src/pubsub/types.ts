@@ -19,8 +19,8 @@ export interface PubSubMessage<Content = Payload> {
 export interface PublishOptions {
   /** Tells kinds of messages in one topic apart. Default: `'message'`. */
   readonly event?: string | undefined
-  /** The id of the only node that gets the message. If that node is no member, nobody does. */
-  readonly to?: NodeId | undefined
+  /** The id or the name of the only node that gets the message. If no member has it, the message is dropped, counted and logged. */
+  readonly to?: string | undefined
 }
 
 /** Payloads by event name. */
@@ -30,7 +30,10 @@ export interface PubSubEvents {
    * without a clean stop. Comes before its next message. Without a listener, it is logged.
    */
   gap: [event: { readonly node: NodeId }]
-  /** No message passes between this node and the member with the id `where`, although both are up. The node reports it too. */
+  /**
+   * No message passes between this node and the member with the id `where`, although both are up: `ROLLCALL_PUBSUB_UNREACHABLE`. Or
+   * that member is so far behind that its oldest messages are dropped: `ROLLCALL_LIMIT_EXCEEDED`.
+   */
   problem: [event: { readonly where: NodeId; readonly error: RollcallError }]
   /** The pubsub has closed. This is the last event. */
   close: []

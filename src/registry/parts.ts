@@ -111,7 +111,7 @@ export class RegistryParts {
       registrations,
       dependents: this.dependents,
       leave: (reason) => this.#leave(reason),
-      pubsubs: () => this.local.pubsub.driver,
+      pubsub: this.local.pubsub,
       forget: () => this.#forget(),
       beforeEnd: () => this.stopRequests.dropIdleListeners(),
     })

@@ -12,6 +12,52 @@ export interface ListedEnd extends PubSubEnd {
   readonly status: Member['status']
 }
 
+/** How this node stands with one member of a name. The own node is one too, if it receives. */
+export interface PubSubLink {
+  readonly name: string
+  readonly node: NodeId
+  /** Messages of this node that the member has not confirmed. */
+  readonly waiting: number
+  readonly waitingBytes: number
+  /** For how long the oldest of them has waited. A healthy member confirms within about two broadcast periods. */
+  readonly behindMs: number
+  /** Given up here for that member. */
+  readonly dropped: number
+  /** Messages of that member that are known to have missed this node. */
+  readonly lost: number
+  /** A socket of their own, or a stream of the transport. Undefined if there is no channel now, and for the own node. */
+  readonly way: 'socket' | 'stream' | undefined
+}
+
+/** Messages that this node has given up, or has missed. */
+export interface PubSubLoss {
+  readonly name: string
+  /** The other member. Undefined if the messages were for no known one. */
+  readonly node: NodeId | undefined
+  readonly side: 'sender' | 'receiver'
+  /** 0 for a gap of unknown size, such as after a kill of the sender. */
+  readonly count: number
+  /**
+   * - `overflow`: more than `maxQueueBytes` waited for the member
+   * - `down`: the member went down before it had confirmed them
+   * - `unconfirmed`: the sender closed before that
+   * - `burst`: the messages of one turn exceeded `maxQueueBytes`, and `publish` was not allowed to throw
+   * - `stopped`: the node had left
+   * - `not-joined`: the node did not find the other members in time
+   * - `no-member`: no member that is up was meant
+   * - `gap`: the only reason of a receiver
+   */
+  readonly reason:
+    | 'overflow'
+    | 'down'
+    | 'unconfirmed'
+    | 'burst'
+    | 'stopped'
+    | 'not-joined'
+    | 'no-member'
+    | 'gap'
+}
+
 /** The code of `rollcall/pubsub` that runs on a node. None of its methods throws. */
 export interface PubSubDriver {
   accept(peer: NodeId, channel: Channel): void
@@ -19,6 +65,7 @@ export interface PubSubDriver {
   changed(): void
   /** Like `changed`, for the ends that one node has just listed. */
   described(ends: readonly ListedEnd[]): void
+  links(): PubSubLink[]
   /** Called in each broadcast period. */
   tick(): void
   stop(): void
@@ -45,11 +92,19 @@ export class PubSubPort {
   readonly counts = { sent: 0, received: 0, lost: 0, dropped: 0, gaps: 0 }
   /** The members to which this node has had no stream for a long time, although they are up. */
   readonly unreached = new Set<NodeId>()
+  /** They get the losses of one turn together, in the next turn. They must not throw. */
+  readonly lossListeners = new Set<(loss: PubSubLoss) => void>()
+  /** Whether a shutdown has begun. `publish` then drops what it would refuse. */
+  isStopping = false
   readonly #known: KnownNodes
 
   constructor(known: KnownNodes, parts: PubSubParts) {
     this.#known = known
     this.parts = parts
+  }
+
+  links(): PubSubLink[] {
+    return this.driver?.links() ?? []
   }
 
   /** The ends of all other nodes that are not purged. Cost: proportional to the number of known nodes. */

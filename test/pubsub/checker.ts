@@ -136,7 +136,7 @@ class World {
     for (let left = mayOverflow && this.#chance(0.05) ? 50 : 2; left > 0; left--) {
       const to = this.#chance(0.2) ? this.#pick(this.#nodes)!.id : undefined
       const number = life.sent.push({ life: life.index, number: life.sent.length, at: this.#now, to }) - 1
-      life.pubsub.publish(
+      life.pubsub.offer(
         'all',
         [life.index, number, 'x'.repeat(mayOverflow && this.#chance(0.01) ? 40_000 : 100)],
         { to },

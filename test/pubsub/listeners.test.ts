@@ -2,16 +2,7 @@ import { expect, it, vi } from 'vitest'
 import { createPubSub } from '../../src/pubsub/index.ts'
 import { simulate } from '../../src/testing/index.ts'
 import { localNodeOf } from '../../src/tracker/local-node.ts'
-import { listen, members, numbers, publishAll, TOPIC, type Listening } from './members.ts'
-
-/** On the clock of the node, each message takes a listener longer than one turn may last. */
-function slowDown({ node, pubsub }: Listening): void {
-  const { clock } = localNodeOf(node.registry)
-  const now = clock.now.bind(clock)
-  let spentMs = 0
-  vi.spyOn(clock, 'now').mockImplementation(() => now() + spentMs)
-  pubsub.subscribe(TOPIC, () => (spentMs += 3))
-}
+import { listen, members, numbers, publishAll, slowDown, TOPIC } from './members.ts'
 
 it("slow listeners get all of their node's own messages, and timers run in between", () =>
   simulate({ seed: 1 }, async (net) => {
@@ -96,4 +87,32 @@ it('a subscriber gets messages on a node that has only published until then', ()
     publishAll(a, [1])
     await net.run(100)
     expect(late.seen).toEqual([1])
+  }))
+
+it('a listener that publishes and then closes reaches its own node', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b] = await members(2, { net })
+    for (const each of [a, b])
+      each.pubsub.subscribe('stop', () => {
+        each.pubsub.publish(TOPIC, 'goodbye', { to: each.node.id })
+        void each.pubsub.close()
+      })
+    a.pubsub.publish('stop', 0)
+    await net.run(1_000)
+    expect([a.seen, b.seen]).toEqual([['goodbye'], ['goodbye']])
+  }))
+
+it('while close delivers a backlog, timers run, only listeners may publish, and other nodes are not heard', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b] = await members(2, { net })
+    slowDown(a)
+    a.pubsub.subscribe(TOPIC, ({ payload }) => payload === 99 && a.pubsub.publish(TOPIC, 'answer'))
+    publishAll(a, numbers(100))
+    const closed = a.pubsub.close()
+    expect(a.seen).toEqual([0])
+    expect(() => publishAll(a, [-1])).toThrow('closed')
+    b.pubsub.publish(TOPIC, 'late', { to: a.node.id })
+    await net.settle(closed)
+    expect(a.seen.filter((each) => each !== 'answer')).toEqual(numbers(100))
+    expect(b.seen).toEqual([...numbers(100), 'answer'])
   }))

@@ -18,14 +18,23 @@ describe('M3: no loss is silent', () => {
   it('an overflow drops the oldest messages, and the gap comes before the rest', () =>
     simulate({ seed: 1 }, async (net) => {
       const [a, b] = await members(2, { net }, { maxQueueBytes: 200_000 })
-      publishAll(a, numbers(50_000))
+      b.node.stall(1_000)
+      for (let first = 0; first < 50_000; first += 5_000) {
+        publishAll(a, numbers(5_000, first))
+        await net.run(1)
+      }
       await net.settle(a.pubsub.flush())
-      const lost = b.seen[1] as number
-      expect(lost).toBeGreaterThan(40_000)
-      for (const { seen } of [a, b])
-        expect(seen).toEqual([`gap ${a.node.id}`, ...numbers(50_000 - lost, lost)])
+      const early = b.seen.indexOf(`gap ${a.node.id}`)
+      const lost = (b.seen[early + 1] as number) - early
       const received = 50_000 - lost
-      expect(countsOf(a)).toEqual({ sent: 50_000, received, lost, dropped: 2 * lost, gaps: 1 })
+      expect(lost).toBeGreaterThan(35_000)
+      expect(a.seen).toEqual(numbers(50_000))
+      expect(b.seen).toEqual([
+        ...numbers(early),
+        `gap ${a.node.id}`,
+        ...numbers(received - early, early + lost),
+      ])
+      expect(countsOf(a)).toEqual({ sent: 50_000, received: 50_000, lost: 0, dropped: lost, gaps: 0 })
       expect(countsOf(b)).toEqual({ sent: 0, received, lost, dropped: 0, gaps: 1 })
     }))
 
@@ -42,9 +51,14 @@ describe('M3: no loss is silent', () => {
       const [a] = await members(1, { net })
       const node = await SimNode.start({ net, name: 'late', join: [simAddress('a')], options: {} })
       const late = listen(node, { maxQueueBytes: 100_000 })
-      publishAll(late, numbers(20_000))
+      a.node.stall(100)
+      for (let first = 0; first < 20_000; first += 2_000) {
+        publishAll(late, numbers(2_000, first))
+        await net.run(1)
+      }
       await net.settle(late.pubsub.flush())
       expect([a.seen[0], a.seen.at(-1)]).toEqual([`gap ${node.id}`, 19_999])
+      expect(countsOf(late).dropped).toBe(20_000 - a.messages.length)
     }))
 
   it.each([
@@ -168,7 +182,7 @@ describe('M3: no loss is silent', () => {
       const [deaf, sender] = [createPubSub(a!.registry), listen(b!, { maxQueueBytes: 1 })]
       await net.settle(deaf.whenReady())
       for (let round = 0; round < 10; round++) {
-        publishAll(sender, numbers(10_000))
+        for (const number of numbers(10)) sender.pubsub.offer(TOPIC, number)
         await net.run(1_000)
       }
       expect(a!.tracker.diagnostics().pubsub.gaps).toBe(10)

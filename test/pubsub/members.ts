@@ -1,5 +1,7 @@
 import { createPubSub, type PubSub, type PubSubMessage, type PubSubOptions } from '../../src/pubsub/index.ts'
 import { cluster, type ClusterOptions, type SimNode } from '../../src/testing/index.ts'
+import { localNodeOf } from '../../src/tracker/local-node.ts'
+import type { PubSubLoss } from '../../src/tracker/pubsub-port.ts'
 
 export const TOPIC = 'room'
 
@@ -37,4 +39,27 @@ export const numbers = (count: number, first = 0): number[] =>
 
 export function publishAll({ pubsub }: Listening, payloads: readonly number[]): void {
   for (const payload of payloads) pubsub.publish(TOPIC, payload)
+}
+
+export const linksOf = ({ node }: Listening) => localNodeOf(node.tracker).pubsub.links()
+
+/** The losses that the node reports from now on. */
+export function lossesOf({ node }: Listening): PubSubLoss[] {
+  const losses: PubSubLoss[] = []
+  localNodeOf(node.tracker).pubsub.lossListeners.add((loss) => losses.push(loss))
+  return losses
+}
+
+/** On the clock of the node, each message takes a listener longer than one turn may last. */
+export function slowDown(
+  { node: { clock }, pubsub }: Pick<Listening, 'node' | 'pubsub'>,
+  topic = TOPIC,
+): void {
+  const now = clock.now.bind(clock)
+  let busyUntil = 0
+  clock.now = () => Math.max(now(), busyUntil)
+  pubsub.subscribe(topic, () => {
+    busyUntil = clock.now() + 3
+    clock.stall(0)
+  })
 }

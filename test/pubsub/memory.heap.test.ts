@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Monitor } from '../../src/index.ts'
 import { createPubSub } from '../../src/pubsub/index.ts'
-import { cluster, simulate, type SimNode } from '../../src/testing/index.ts'
+import { cluster, simAddress, SimNode, simulate } from '../../src/testing/index.ts'
 import { heapGrowth, heapUsed } from '../support/heap-used.ts'
 import { startCpuStopwatch } from '../support/stopwatch.ts'
 import { members, numbers, TOPIC } from './members.ts'
@@ -112,6 +112,42 @@ test(
       })
       expect(growth).toBeLessThan(MIB)
       expect(other.members).toEqual([])
+    }),
+  120_000,
+)
+
+test(
+  'pubsubs that were closed leave nothing behind on a node that never joins',
+  () =>
+    simulate(quiet, async (net) => {
+      const options = { maxLogWrites: 100, logger: false as const }
+      const { tracker } = await SimNode.start({ net, name: 'a', join: [simAddress('nobody')], options })
+      using _ = createPubSub(tracker)
+      const growth = await heapGrowth(MIB, async () => {
+        for (let round = 0; round < 20_000; round++)
+          await net.settle(createPubSub(tracker, round % 2 ? { name: `${round}` } : {}).close())
+      })
+      expect(growth).toBeLessThan(MIB)
+    }),
+  120_000,
+)
+
+test(
+  '100,000 messages for nobody, in a burst and after a stop leave nothing behind',
+  () =>
+    simulate(quiet, async (net) => {
+      const [a, b, c] = await members(3, { net, logger: false }, { maxQueueBytes: 10_000 })
+      b.pubsub.removeAllListeners('gap')
+      a.pubsub.removeAllListeners('gap')
+      await net.settle(c.node.close())
+      const growth = await heapGrowth(MIB, async () => {
+        for (let round = 0; round < 100_000; round++) {
+          a.pubsub.offer('other', 'x'.repeat(500), { to: round % 2 ? `node ${round}` : undefined })
+          c.pubsub.publish(TOPIC, round)
+          if (round % 100 === 99) await net.run(20)
+        }
+      })
+      expect(growth).toBeLessThan(MIB)
     }),
   120_000,
 )

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { cluster, simulate } from '../../src/testing/index.ts'
 import { keptLog } from '../support/kept-log.ts'
-import { listen, members, TOPIC } from './members.ts'
+import { listen, members, numbers, publishAll, slowDown, TOPIC } from './members.ts'
 
 it.each(['pubsub', 'node'])(
   'a member that pauses gets a gap if a sender comes, and its %s closes meanwhile',
@@ -18,7 +18,7 @@ it.each(['pubsub', 'node'])(
       await net.run(60_000)
       expect([awake.seen, paused.seen]).toEqual([[1], [`gap ${c!.id}`]])
       expect(warnings.filter((line) => line.includes('pubsub'))).toEqual([
-        expect.stringContaining(`the node ${b!.id} has not confirmed its last 1 messages`),
+        expect.stringContaining(`the node b (${b!.id}) has not confirmed its last 1 messages`),
       ])
     }),
 )
@@ -41,3 +41,38 @@ it.each([
     expect(b.messages.length).toBeGreaterThan(20)
   }),
 )
+
+it.each(['close', 'shutdown'] as const)(
+  'after the %s of its node, publish drops, counts and logs once',
+  (stop) =>
+    simulate({ seed: 1 }, async (net) => {
+      const { logger, warnings } = keptLog()
+      const [a, b] = await members(2, { net, each: (index) => (index === 0 ? { logger } : {}) })
+      const { registry } = a.node
+      a.pubsub.on('close', () => publishAll(a, [1]))
+      await net.settle(registry[stop]())
+      publishAll(a, [2, 3])
+      await net.settle(a.pubsub.flush())
+      await net.run(10_000)
+      expect([b.seen, registry.diagnostics().pubsub.dropped]).toEqual([[], 3])
+      expect(warnings).toEqual([expect.stringContaining('because this node has left')])
+      await a.pubsub.close()
+      expect(() => publishAll(a, [4])).toThrow(expect.objectContaining({ code: 'ROLLCALL_CLOSED' }))
+    }),
+)
+
+it('a shutdown gives up the backlog of the own subscribers at its deadline, and logs that', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { logger, warnings } = keptLog()
+    const [a] = await members(1, { net, logger })
+    const { registry } = a.node
+    slowDown(a)
+    publishAll(a, numbers(10_000))
+    const startedAt = net.clock.now()
+    await net.settle(registry.shutdown({ graceMs: 3_000, settleMs: 0 }))
+    expect(net.clock.now() - startedAt).toSatisfy((ms: number) => ms >= 4_000 && ms <= 4_500)
+    const rest = 10_000 - a.seen.length
+    expect(a.seen).toEqual(numbers(10_000 - rest))
+    expect(registry.diagnostics().pubsub.dropped).toBe(rest)
+    expect(warnings).toEqual([expect.stringContaining(`has not confirmed its last ${rest} messages`)])
+  }))

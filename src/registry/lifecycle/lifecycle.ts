@@ -39,8 +39,8 @@ export interface LifecycleParts {
   readonly dependents: Dependents
   /** Leaves the cluster. Those who still wait for an instance get `reason`. */
   readonly leave: (reason: RollcallError) => Promise<void>
-  /** Returns the pubsubs of the node, if it has had any. */
-  readonly pubsubs: () => object | undefined
+  /** `driver` is defined if the node has had a pubsub. */
+  readonly pubsub: { readonly driver: object | undefined; isStopping: boolean }
   /** Drops the instances that the node last knew. */
   readonly forget: () => void
   /** Awaited when nothing is left that a further request to stop could join. */
@@ -157,9 +157,10 @@ export class Lifecycle {
     this.#state = 'draining'
     this.#isShutDown = true
     this.#callHolds.add(SHUTDOWN)
-    const { clock, registrations, pubsubs } = this.#parts
+    const { clock, registrations, pubsub } = this.#parts
+    pubsub.isStopping = true
     await registrations.drainAll()
-    if (pubsubs() !== undefined) {
+    if (pubsub.driver !== undefined) {
       // A socket emits `close` up to two turns after its server. Its listeners may still publish.
       await sleep(clock, 0)
       await sleep(clock, 0)
@@ -172,8 +173,9 @@ export class Lifecycle {
   }
 
   async #leaveAndCleanUp(reason: RollcallError): Promise<void> {
-    const { tracker, leave, forget, beforeEnd } = this.#parts
+    const { tracker, pubsub, leave, forget, beforeEnd } = this.#parts
     this.#state = 'closing'
+    pubsub.isStopping = true
     this.drain.stopAccepting()
     tracker.closeBy(this.drain.deadline + LEAVE_MS)
     await leave(reason)

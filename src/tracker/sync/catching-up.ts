@@ -133,6 +133,17 @@ export class CatchingUp {
     return (this.#firstSync ??= this.#until(() => !this.expectsFirstSync))
   }
 
+  /** Whether there is no cluster to join, or the first sync came from a node that had joined it. */
+  get knowsCluster(): boolean {
+    const { firstSyncAt, isFirstSyncInformed } = this.#parts.syncer
+    return firstSyncAt === undefined ? !this.expectsOthers : isFirstSyncInformed
+  }
+
+  /** Dials the seeds often until `isFound`, for at most `MAX_WAIT_MS`. */
+  search(isFound: () => boolean): Promise<void> {
+    return isFound() ? Promise.resolve() : this.#until(isFound).then(this.seedSearch.begin())
+  }
+
   /** Sends the writes of this node as soon as `isWritten`, and resolves when the other nodes can be expected to have them. */
   announced(isWritten: () => boolean): Promise<void> {
     let hasArrived: (() => boolean) | undefined

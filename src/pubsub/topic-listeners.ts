@@ -2,14 +2,23 @@ import { ChurnMap } from '../base/churn-map.ts'
 import { inThisContext } from '../base/context.ts'
 import { guarded } from '../base/owned-callbacks.ts'
 import { throwUncaught } from '../base/uncaught.ts'
+import type { NodeId } from '../core/frame.ts'
 import { canWrite } from '../tracker/monitors/follow.ts'
 import type { MonitorState } from '../tracker/monitors/monitor-state.ts'
 import type { PubSubMessage } from './types.ts'
 
 export type Listener = (message: PubSubMessage) => void
 
+/** The pubsub to which subscriptions belong. */
+export interface Subscriber {
+  /** The function that ends each of them. */
+  readonly ends: Set<() => void>
+  /** While it closes, they get only the last messages of this node, whose id this is. */
+  onlyOf: NodeId | undefined
+}
+
 /** The listeners of each topic. To add or remove one costs O(1). */
-export class Subscriptions {
+export class TopicListeners {
   /** Whether a listener is running. */
   isDelivering = false
   /** Each listener with its serial number, in the order in which they were added. */
@@ -20,10 +29,12 @@ export class Subscriptions {
     return this.#topics.has(topic)
   }
 
-  /** Returns a function that ends the subscription. `ends` has that function for as long as it lasts. */
-  add(topic: string, listener: Listener, until: readonly MonitorState[], ends: Set<() => void>): () => void {
+  /** Returns a function that ends the subscription. */
+  add(topic: string, listener: Listener, until: readonly MonitorState[], owner: Subscriber): () => void {
+    const { ends } = owner
     const call = guarded(listener, () => end())
     const send = inThisContext((message: PubSubMessage) => {
+      if (owner.onlyOf !== undefined && owner.onlyOf !== message.node) return
       if (until.every(canWrite)) call(message)
       else end()
     })

@@ -1,0 +1,83 @@
+import type { Clock } from '../base/time/clock.ts'
+import { BATCH_COST_BYTES, type Batch } from './batch-queue.ts'
+import { lengthOf, writeRecord, type Draft } from './records.ts'
+import { TurnBytes } from './turn-bytes.ts'
+
+const BATCH_BYTES = 64 * 1024
+const NO_RECORDS = Buffer.alloc(0)
+
+/** Collects the messages of one turn of the event loop in batches, for as long as a queue can hold them. */
+export class BatchWriter {
+  /** The number of messages in the batch that is being filled. */
+  count = 0
+  readonly #clock: Clock
+  readonly #hand: (batch: Batch) => void
+  readonly #turn = new TurnBytes()
+  /** The numbers of the messages that this turn has left out, by the option `to`. */
+  readonly #omitted = new Map<string | undefined, number>()
+  #isFull = false
+  #scratch: Buffer | undefined
+  #length = 0
+  #to: string | undefined
+
+  /** @param hand - gets each batch when it is complete */
+  constructor(clock: Clock, hand: (batch: Batch) => void) {
+    this.#clock = clock
+    this.#hand = hand
+  }
+
+  /** Returns false if the turn is full. It then stays so, because a later, shorter message would overtake the refused one. */
+  add(draft: Draft, to: string | undefined, maxBytes: number): boolean {
+    const isLong = draft.mostBytes > BATCH_BYTES / 2
+    if (isLong || to !== this.#to || this.#length + draft.mostBytes > BATCH_BYTES) this.seal()
+    const cost = this.count === 0 ? BATCH_COST_BYTES : 0
+    const before = this.#turn.before(to)
+    const room = maxBytes - before - cost
+    this.#isFull ||= before > 0 && draft.mostBytes > room && lengthOf(draft) > room
+    if (this.#isFull) return false
+    this.#to = to
+    if (isLong) {
+      const records = Buffer.allocUnsafeSlow(draft.mostBytes)
+      const length = writeRecord(draft, records, 0)
+      this.#turn.add(to, cost + length)
+      this.#hand({ records: records.subarray(0, length), count: 1, to, at: this.#clock.now() })
+      return true
+    }
+    const end = writeRecord(draft, (this.#scratch ??= Buffer.allocUnsafeSlow(BATCH_BYTES)), this.#length)
+    this.#turn.add(to, cost + end - this.#length)
+    this.#length = end
+    this.count++
+    return true
+  }
+
+  /** A message that `add` has refused still gets a number, so that its receivers report a gap. */
+  omit(to: string | undefined): void {
+    this.#omitted.set(to, 1 + (this.#omitted.get(to) ?? 0))
+  }
+
+  /** Ends the batch that is being filled. */
+  seal(): void {
+    const { count } = this
+    if (count === 0) return
+    // A part of Node's pool would keep all of the pool in memory, and the limit of a queue would not hold.
+    const records = Buffer.allocUnsafeSlow(this.#length)
+    this.#scratch?.copy(records, 0, 0, this.#length)
+    this.#length = this.count = 0
+    this.#hand({ records, count, to: this.#to, at: this.#clock.now() })
+  }
+
+  /** Hands over all that was published until now. */
+  sealAll(): void {
+    this.seal()
+    if (this.#omitted.size === 0) return
+    const at = this.#clock.now()
+    for (const [to, count] of this.#omitted) this.#hand({ records: NO_RECORDS, count, to, at })
+    this.#omitted.clear()
+  }
+
+  endTurn(): void {
+    this.sealAll()
+    this.#turn.clear()
+    this.#isFull = false
+  }
+}

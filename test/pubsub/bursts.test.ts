@@ -1,0 +1,119 @@
+import { expect, it } from 'vitest'
+import { simulate } from '../../src/testing/index.ts'
+import { keptLog } from '../support/kept-log.ts'
+import { linksOf, lossesOf, members, numbers, publishAll, TOPIC, type Listening } from './members.ts'
+
+const TIGHT = { maxQueueBytes: 200_000 }
+
+/** Publishes numbers until one is refused, and returns that one. */
+function fill({ pubsub }: Listening, first = 0, to?: string): number {
+  for (let number = first; ; number++) {
+    try {
+      pubsub.publish(TOPIC, number, { to })
+    } catch (error) {
+      expect(error).toMatchObject({
+        code: 'ROLLCALL_LIMIT_EXCEEDED',
+        message: expect.stringMatching(/maxQueueBytes, which is 200000.*flush\(\)/),
+      })
+      return number
+    }
+  }
+}
+
+it('a burst is refused, the earlier messages arrive, and the sender goes on after flush', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b] = await members(2, { net }, TIGHT)
+    let count = 0
+    for (let round = 0; round < 3; round++) {
+      count = fill(a, count)
+      await net.settle(a.pubsub.flush())
+    }
+    // A record has 8 bytes, the topic, the event, two tabs and up to five digits.
+    expect(count).toBeGreaterThan((3 * 195_000) / 26)
+    expect([a.seen, b.seen]).toEqual([numbers(count), numbers(count)])
+    expect(a.node.tracker.diagnostics().pubsub).toMatchObject({ sent: count, dropped: 0 })
+  }))
+
+it('a short message does not overtake a long one that was refused', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b] = await members(2, { net }, TIGHT)
+    publishAll(a, [1])
+    expect(() => a.pubsub.publish(TOPIC, new Uint8Array(200_000))).toThrow('flush()')
+    expect(() => publishAll(a, [2])).toThrow('flush()')
+    await net.settle(a.pubsub.flush())
+    expect(b.seen).toEqual([1])
+  }))
+
+it('messages for different members do not add up to a burst', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b, c] = await members(3, { net }, TIGHT)
+    const payload = new Uint8Array(120_000)
+    for (const { node } of [b, c]) a.pubsub.publish(TOPIC, payload, { to: node.id })
+    expect(() => a.pubsub.publish(TOPIC, payload)).toThrow('flush()')
+    await net.settle(a.pubsub.flush())
+    a.pubsub.publish(TOPIC, payload)
+    expect(() => a.pubsub.publish(TOPIC, payload, { to: b.node.id })).toThrow('flush()')
+    await net.settle(a.pubsub.flush())
+    expect([b.seen.length, c.seen.length]).toEqual([2, 2])
+  }))
+
+it.each(['offer', 'stop'])('%s drops the rest of a burst, and each member gets a gap', (way) =>
+  simulate({ seed: 1 }, async (net) => {
+    const { logger, warnings } = keptLog()
+    const [a, b] = await members(2, { net, each: (index) => (index === 0 ? { logger } : {}) }, TIGHT)
+    const { id } = a.node
+    const { tracker, registry } = a.node
+    const stopped = way === 'stop' ? registry.shutdown() : undefined
+    for (const number of numbers(50_000)) a.pubsub[way === 'offer' ? 'offer' : 'publish'](TOPIC, number)
+    await net.settle(stopped ?? a.pubsub.flush())
+    const count = b.messages.length
+    expect(count).toBeGreaterThan(7_000)
+    for (const { seen } of [a, b]) expect(seen).toEqual([...numbers(count), `gap ${id}`])
+    expect(tracker.diagnostics().pubsub.dropped).toBe(2 * (50_000 - count))
+    expect(b.node.tracker.diagnostics().pubsub.lost).toBe(50_000 - count)
+    expect(warnings).toEqual([expect.stringContaining(`has dropped ${50_000 - count} messages, because`)])
+  }),
+)
+
+it('a slow member makes no publish throw, and its sender gets one problem each time that it begins to drop', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { logger, warnings } = keptLog()
+    const [a, b, c] = await members(3, { net, each: (index) => (index === 0 ? { logger } : {}) }, TIGHT)
+    const [problems, sent, missed] = [[] as unknown[], lossesOf(a), lossesOf(b)]
+    a.pubsub.on('problem', ({ where, error }) => problems.push([where, error.code]))
+    for (const round of [1, 2]) {
+      b.node.stall(3_000)
+      for (let n = 0; n < 50; n++) {
+        a.pubsub.publish(TOPIC, new Uint8Array(20_000))
+        await net.run(50)
+      }
+      expect(linksOf(a).find(({ node }) => node === b.node.id)).toMatchObject({
+        waiting: 9,
+        waitingBytes: 9 * 20_026,
+        behindMs: 450,
+      })
+      await net.run(10_000)
+      expect(problems).toEqual(Array(round).fill([b.node.id, 'ROLLCALL_LIMIT_EXCEEDED']))
+    }
+    const lost = 100 - b.messages.length
+    const sum = (losses: { count: number }[]) => losses.reduce((all, { count }) => all + count, 0)
+    expect([c.messages.length, sum(sent), sum(missed)]).toEqual([100, lost, lost])
+    expect(sent[0]).toMatchObject({ name: 'default', node: b.node.id, side: 'sender', reason: 'overflow' })
+    expect(missed[0]).toMatchObject({ node: a.node.id, side: 'receiver', reason: 'gap' })
+    expect(linksOf(a).filter(({ dropped }) => dropped > 0)).toMatchObject([
+      { node: b.node.id, dropped: lost },
+    ])
+    expect(linksOf(b).find(({ node }) => node === a.node.id)).toMatchObject({ lost, waiting: 0, behindMs: 0 })
+    expect(warnings.filter((line) => line.includes('pubsub'))).toEqual([
+      expect.stringContaining(`for the node b (${b.node.id}), for which more than maxQueueBytes waited`),
+    ])
+  }))
+
+it('flushTo does not wait for another member', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b, c] = await members(3, { net })
+    c.node.stall(3_000)
+    publishAll(a, [1])
+    await net.settle(a.pubsub.flushTo(b.node.id), 100)
+    expect([b.seen, c.seen]).toEqual([[1], []])
+  }))

@@ -1,0 +1,118 @@
+import { expect, it } from 'vitest'
+import { cluster, simAddress, SimNode, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
+import { keptLog } from '../support/kept-log.ts'
+import { listen, members, publishAll, TOPIC } from './members.ts'
+
+/** Starts a node that publishes one message and ends. Returns what it then knows. */
+async function runJob(net: SimulatedNetwork, publishOnly: boolean, flushes = true) {
+  const { logger, warnings } = keptLog()
+  const node = await SimNode.start({ net, name: 'job', join: [simAddress('a')], options: { logger } })
+  const { tracker } = node
+  const startedAt = net.clock.now()
+  const job = listen(node, { publishOnly })
+  publishAll(job, [1])
+  if (flushes) await net.settle(job.pubsub.flush())
+  await net.settle(node.close())
+  return {
+    ms: net.clock.now() - startedAt,
+    dropped: tracker.diagnostics().pubsub.dropped,
+    lines: warnings.filter((line) => line.includes('pubsub')),
+  }
+}
+
+const withSeedAndMember = async (net: SimulatedNetwork) => {
+  const [seed, node] = await cluster(2, { net, seeds: 1, logger: false })
+  const member = listen(node!)
+  await net.settle(member.pubsub.whenReady())
+  return { seed: seed!, member }
+}
+
+const JOBS = [true, false].flatMap((publishOnly) =>
+  [true, false].map((flushes) => ({ publishOnly, flushes })),
+)
+
+it.each(JOBS)('a job waits for a seed that restarts, and for the members to find it again: %o', (job) =>
+  simulate({ seed: 1, realistic: true }, async (net) => {
+    const { seed, member } = await withSeedAndMember(net)
+    await net.settle(seed.close())
+    net.clock.setTimer(() => void seed.restart({ sameIdentity: false }), 1_500)
+    expect(await runJob(net, job.publishOnly, job.flushes)).toMatchObject({ dropped: 0, lines: [] })
+    expect(member.seen).toEqual([1])
+  }),
+)
+
+it.each(JOBS)('a job waits for a seed that is paused: %o', (job) =>
+  simulate({ seed: 1, realistic: true }, async (net) => {
+    const { seed, member } = await withSeedAndMember(net)
+    seed.stall(3_500)
+    expect(await runJob(net, job.publishOnly, job.flushes)).toMatchObject({ dropped: 0, lines: [] })
+    expect(member.seen).toEqual([1])
+  }),
+)
+
+it.each(JOBS.flatMap((job) => ['gone', 'paused', 'alone'].map((seedIs) => ({ ...job, seedIs }))))(
+  'after 5 s, a job counts and logs what it gives up: %o',
+  (job) =>
+    simulate({ seed: 1, realistic: true }, async (net) => {
+      const [seed] = await cluster(1, { net })
+      if (job.seedIs === 'gone') seed!.crash()
+      if (job.seedIs === 'paused') seed!.stall(60_000)
+      const { ms, ...rest } = await runJob(net, job.publishOnly, job.flushes)
+      expect(rest).toEqual({
+        dropped: 1,
+        lines: [expect.stringContaining('has dropped 1 message, because this node has not found')],
+      })
+      expect(ms).toSatisfy((each: number) => each >= 5_000 && each < 6_000)
+    }),
+)
+
+it.each([true, false])('a job in a cluster without members does not wait (publishOnly: %s)', (publishOnly) =>
+  simulate({ seed: 1 }, async (net) => {
+    await cluster(2, { net })
+    const { ms, dropped, lines } = await runJob(net, publishOnly)
+    expect(ms).toBeLessThan(3_000)
+    expect([dropped, lines]).toEqual(
+      publishOnly ? [1, [expect.stringContaining('1 message for which no member was up')]] : [0, []],
+    )
+  }),
+)
+
+it('to takes the name of a node, also before the sender knows it', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b] = await members(2, { net })
+    const late = listen(await SimNode.start({ net, name: 'late', join: [a.node.address], options: {} }))
+    for (const to of ['a', 'b', 'late']) late.pubsub.publish(TOPIC, to, { to })
+    await net.settle(late.pubsub.whenReady())
+    a.pubsub.publish(TOPIC, 'again', { to: 'b' })
+    await net.run(100)
+    expect([a.seen, b.seen, late.seen]).toEqual([['a'], ['b', 'again'], ['late']])
+    expect(late.node.tracker.diagnostics().pubsub.dropped).toBe(0)
+  }))
+
+it('a node that is named like the id of another gets none of its messages', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b, impostor] = await members(3, { net, names: ['a', 'b', 'b-1'] })
+    a.pubsub.publish(TOPIC, 1, { to: b.node.id })
+    await net.run(100)
+    expect([b.seen, impostor.seen]).toEqual([[1], []])
+  }))
+
+it('messages for no member are counted, and logged at a limited rate', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { logger, warnings } = keptLog()
+    const [, b] = await members(2, { net })
+    const a = listen(await SimNode.start({ net, name: 'c', join: [b.node.address], options: { logger } }))
+    a.pubsub.publish(TOPIC, 0, { to: 'early' })
+    await net.settle(a.pubsub.whenReady())
+    const { id } = b.node
+    b.node.crash()
+    await net.run(100)
+    for (let n = 0; n < 100; n++) {
+      a.pubsub.publish(TOPIC, n, { to: n % 2 ? id : `nobody ${n}` })
+      await net.run(10)
+    }
+    expect(a.node.tracker.diagnostics().pubsub.dropped).toBe(101)
+    expect(warnings.filter((line) => line.includes('dropped'))).toEqual([
+      expect.stringContaining('1 message for which no member was up'),
+    ])
+  }))
