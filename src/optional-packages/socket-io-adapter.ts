@@ -2,7 +2,7 @@ import type * as Package from 'socket.io-adapter'
 import { loadPackage } from './load-package.ts'
 import loader from './socket-io-adapter.cjs'
 
-export const { ClusterAdapter, MessageType } = loadPackage(
+export const { Adapter, ClusterAdapter, MessageType } = loadPackage(
   'socket.io-adapter',
   2,
   loader.attempt,

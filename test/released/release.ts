@@ -10,6 +10,7 @@ import { lacksHistory, LAST_RELEASE, releasedProject } from './project.ts'
 // - `upgrade.extra.test.ts`: a rolling upgrade under calls takes no living node down, and loses no call.
 // - `promises.extra.test.ts`: the promises of the protocol hold in a simulated cluster of both versions.
 // - `secret-file.extra.test.ts`: released and present agents with the same secret file form one cluster, and rotate its secret.
+// - `socket-io.extra.test.ts`: released and present adapters of Socket.IO share their events and requests.
 // - `other-copy.extra.test.ts`: a registry of another version is refused.
 
 /** The released commits that speak protocol 2. What they have stored must open in every later release. */

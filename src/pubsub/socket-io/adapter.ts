@@ -1,6 +1,8 @@
 import {
+  Adapter,
   ClusterAdapter,
   MessageType,
+  type BroadcastFlags,
   type BroadcastOptions,
   type ClusterMessage,
   type ClusterResponse,
@@ -8,6 +10,8 @@ import {
 } from 'socket.io-adapter'
 import { RollcallError } from '../../base/errors.ts'
 import { argumentError } from '../../base/validation.ts'
+import { Answers } from './answers.ts'
+import { readServerOptions } from './server-options.ts'
 import type { Message, Receiver, Servers } from './servers.ts'
 
 /** What the adapter reads of a namespace of Socket.IO. */
@@ -16,8 +20,17 @@ export interface Namespace {
   readonly server: unknown
 }
 
-/** A long list of sockets waits for the network after so many bytes, so that it does not fill the queue. */
-const FLUSH_BYTES = 1024 * 1024
+interface LocalBroadcasts {
+  readonly local: { timeout(ms: number | undefined): { emit(...eventAndCallback: unknown[]): unknown } }
+}
+
+interface Packet {
+  readonly data: unknown[]
+  /** The id of its acknowledgement. */
+  readonly id?: number
+}
+
+type Broadcast = Extract<ClusterMessage, { type: MessageType.BROADCAST }>
 
 if (typeof ClusterAdapter !== 'function' || typeof MessageType !== 'object') {
   const cure = 'Version 2.5.4 or later is needed: npm update socket.io socket.io-adapter'
@@ -27,38 +40,69 @@ if (typeof ClusterAdapter !== 'function' || typeof MessageType !== 'object') {
   )
 }
 
-const onlyHere = (options: BroadcastOptions): BroadcastOptions => ({
-  ...options,
-  flags: { ...options.flags, local: true },
+/** Its methods serve only the sockets of this server, and throw at once. Those of the cluster adapter reject, unseen by the caller. */
+const here = Adapter.prototype
+const DONE = Promise.resolve()
+
+const optionsOf = (sent: { rooms: Room[]; except: Room[]; flags: BroadcastFlags }): BroadcastOptions => ({
+  rooms: new Set(sent.rooms),
+  except: new Set(sent.except),
+  flags: sent.flags,
 })
 
 /**
  * The adapter of one namespace. The base class carries out what other servers send. Its own way of sending is replaced: it hides
  * errors, waits for dead servers, and serves the local sockets a moment late, so that a later `socket.emit` would overtake.
+ * So is its way with broadcasts, which adds an argument for recovery, and never frees the callback of a silent client.
  */
 export class NamespaceAdapter extends ClusterAdapter implements Receiver {
   readonly server: unknown
   readonly #name: string
   readonly #servers: Servers
+  readonly #answers: Answers
+  readonly #asksForRecovery: boolean
+  /** Takes the place of the next `broadcastWithAck`. See `#askClients`. */
+  #relayNext: ((packet: Packet, reportCount: (clients: number) => void) => void) | undefined
 
   constructor(namespace: Namespace, servers: Servers) {
     super(namespace)
     this.server = namespace.server
     this.#name = namespace.name
     this.#servers = servers
+    this.#answers = new Answers(servers)
+    this.#asksForRecovery = readServerOptions(this.server).asksForRecovery
     if ((servers.namespaces.get(this.#name) ?? this).server !== this.server) {
       const rule =
         'another Socket.IO server of this node has it. Close that one, or give this adapter another name'
       throw argumentError('The namespace', this.#name, rule)
     }
     servers.namespaces.set(this.#name, this)
+    if (this.#asksForRecovery) servers.warnOfRecovery()
   }
 
   override close(): void {
     if (this.#servers.namespaces.get(this.#name) === this) this.#servers.namespaces.delete(this.#name)
+    this.#answers.close()
+  }
+
+  hasSocketsIn(rooms: Iterable<Room>): boolean {
+    let isForAll = true
+    for (const room of rooms) {
+      if (this.rooms.has(room)) return true
+      isForAll = false
+    }
+    return isForAll && this.sids.size > 0
   }
 
   receive(message: ClusterMessage): void {
+    if (message.type === MessageType.BROADCAST) {
+      const { packet, opts, requestId } = message.data
+      if (requestId === undefined) here.broadcast.call(this, packet, optionsOf(opts))
+      else this.#askClients(message, requestId)
+      return
+    }
+    if (message.type === MessageType.SERVER_SIDE_EMIT && message.data.requestId !== undefined)
+      this.#answers.expectValue(message.uid, message.data.requestId)
     this.onMessage(message)
   }
 
@@ -66,24 +110,38 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
     return Promise.resolve(this.#servers.others.length + 1)
   }
 
-  override broadcast(packet: unknown, options: BroadcastOptions): Promise<void> {
-    this.#tell(MessageType.BROADCAST, options, { packet })
-    return super.broadcast(packet, onlyHere(options))
+  override broadcast(packet: Packet, options: BroadcastOptions): Promise<void> {
+    // With recovery, `socket.emit` comes here too. Only then has a packet an id, which means nothing on other servers.
+    const isLocal = options.flags?.local === true || packet.id !== undefined
+    try {
+      if (!isLocal)
+        this.#servers.tell(this.#messageOf(MessageType.BROADCAST, options, { packet }), options.rooms)
+    } catch (error) {
+      // `socket.emit` has no limit.
+      const isTooLarge = (error as RollcallError).code === 'ROLLCALL_LIMIT_EXCEEDED'
+      if (!isTooLarge || !this.#mayBeSocketEmit(options)) throw error
+    }
+    // The parser must see a local packet in any case, so that a wrong value always throws.
+    if (isLocal || this.hasSocketsIn(options.rooms)) here.broadcast.call(this, packet, options)
+    return DONE
   }
 
   override addSockets(options: BroadcastOptions, rooms: Room[]): Promise<void> {
     this.#tell(MessageType.SOCKETS_JOIN, options, { rooms })
-    return super.addSockets(onlyHere(options), rooms)
+    here.addSockets.call(this, options, rooms)
+    return DONE
   }
 
   override delSockets(options: BroadcastOptions, rooms: Room[]): Promise<void> {
     this.#tell(MessageType.SOCKETS_LEAVE, options, { rooms })
-    return super.delSockets(onlyHere(options), rooms)
+    here.delSockets.call(this, options, rooms)
+    return DONE
   }
 
   override disconnectSockets(options: BroadcastOptions, close: boolean): Promise<void> {
     this.#tell(MessageType.DISCONNECT_SOCKETS, options, { close })
-    return super.disconnectSockets(onlyHere(options), close)
+    here.disconnectSockets.call(this, options, close)
+    return DONE
   }
 
   /**
@@ -91,30 +149,36 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
    * cannot be taken back when its server dies. So they are reported last, and include only what has come.
    */
   override broadcastWithAck(
-    packet: unknown,
+    packet: Packet,
     options: BroadcastOptions,
     reportCount: (clients: number) => void,
     ack: (value: unknown) => void,
   ): void {
+    const relay = this.#relayNext
+    this.#relayNext = undefined
+    if (relay !== undefined) {
+      relay(packet, reportCount)
+      return
+    }
     const others = this.#servers.others.length
     let clients = 0
     const answered = this.#ask(MessageType.BROADCAST, options, { packet }, (value) => {
       clients++
       ack(value)
     })
-    super.broadcastWithAck(packet, onlyHere(options), (count) => (clients += count), ack)
     const report = (): void => {
       reportCount(clients)
       for (let server = 0; server < others; server++) reportCount(0)
     }
     // Socket.IO has a timer of its own, which reports the failure.
     answered.then(report, () => undefined)
+    here.broadcastWithAck.call(this, packet, options, (count) => (clients += count), ack)
   }
 
   override async fetchSockets(options: BroadcastOptions): Promise<unknown[]> {
     const remote: unknown[] = []
     const [local] = await Promise.all([
-      super.fetchSockets(onlyHere(options)) as Promise<unknown[]>,
+      here.fetchSockets.call(this, options) as Promise<unknown[]>,
       this.#ask(MessageType.FETCH_SOCKETS, options, {}, (socket) => remote.push(socket)),
     ])
     return [...local, ...remote]
@@ -124,7 +188,7 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
     const message = { nsp: this.#name, type: MessageType.SERVER_SIDE_EMIT, data: { packet } }
     if (typeof packet.at(-1) !== 'function') {
       this.#servers.tell(message)
-      return Promise.resolve()
+      return DONE
     }
     const ack = packet.pop() as (error: unknown, values: unknown[]) => void
     const values: unknown[] = []
@@ -142,21 +206,36 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
   }
 
   protected async doPublishResponse(node: string, { type, data }: ClusterResponse): Promise<void> {
-    const servers = this.#servers
-    if (type === MessageType.BROADCAST_CLIENT_COUNT) {
-      servers.answer(node, data.requestId, { count: data.clientCount })
-      return
+    if (type === MessageType.SERVER_SIDE_EMIT_RESPONSE) this.#answers.value(node, data.requestId, data.packet)
+    if (type === MessageType.FETCH_SOCKETS_RESPONSE)
+      await this.#answers.sockets(node, data.requestId, data.sockets as { id: string }[])
+  }
+
+  /**
+   * Only the timer of an `emit` of Socket.IO frees the callbacks of clients that do not answer. So the request of another server
+   * becomes a local `emit`, which calls `broadcastWithAck` at once. It waits for one count from each server, and for nothing else.
+   */
+  #askClients({ uid: node, data }: Broadcast, requestId: string): void {
+    const options = optionsOf(data.opts)
+    if (!this.hasSocketsIn(options.rooms)) return void this.#servers.answer(node, requestId, { count: 0 })
+    this.#relayNext = (packet, reportCount) => {
+      const servers = this.#servers.others.length + 1
+      const { count, ack } = this.#answers.relay(node, requestId, () => {
+        for (let server = 0; server < servers; server++) reportCount(0)
+      })
+      here.broadcastWithAck.call(this, packet, options, count, ack)
     }
-    const values = type === MessageType.FETCH_SOCKETS_RESPONSE ? data.sockets : [data.packet]
-    if (type !== MessageType.BROADCAST_ACK) servers.answer(node, data.requestId, { count: values.length })
-    let bytes = 0
-    for (const value of values) {
-      if (bytes > FLUSH_BYTES) {
-        bytes = 0
-        await servers.pubsub.flush()
-      }
-      bytes += servers.answer(node, data.requestId, { value })
+    try {
+      const operator = (this.nsp as LocalBroadcasts).local.timeout(options.flags?.timeout)
+      operator.emit(...(data.packet as Packet).data, () => this.#answers.forget(node, requestId))
+    } finally {
+      this.#relayNext = undefined
     }
+  }
+
+  /** With recovery, Socket.IO turns `socket.emit` into a broadcast to the room of that socket. */
+  #mayBeSocketEmit({ rooms }: BroadcastOptions): boolean {
+    return this.#asksForRecovery && rooms.size === 1 && rooms.isSubsetOf(this.sids)
   }
 
   #messageOf(
@@ -181,7 +260,7 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
     data: object,
     take: (value: unknown) => void,
   ): Promise<void> {
-    if (options.flags?.local) return Promise.resolve()
+    if (options.flags?.local) return DONE
     return this.#servers.ask(this.#messageOf(type, options, data), take, options.flags?.timeout)
   }
 }

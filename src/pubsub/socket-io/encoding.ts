@@ -1,53 +1,93 @@
-import { isAnyArrayBuffer } from 'node:util/types'
-import { hasMethods } from '../../base/validation.ts'
+import { isArrayBuffer, isDate } from 'node:util/types'
+import { RollcallError, toError } from '../../base/errors.ts'
 
 // Socket.IO takes all that `JSON.stringify` takes, with binary data at any depth. On the wire, that is the length of a JSON text,
 // the text, and then the binary parts. The text lists where each part belongs, so no value of a user is taken for a marker.
+//
+// The parser of Socket.IO gives a packet without binary data to `JSON.stringify` as it is, and of any other it makes a copy first.
+// The results differ for some values, such as an array with `toJSON`. So this file has the same two ways.
 
 type Key = string | number
-type Holder = Record<Key, unknown>
+type Holder = Record<Key | symbol, unknown>
 type Part = readonly [path: readonly Key[], bytes: Uint8Array]
 
 const LENGTH_BYTES = 4
-
-function bytesOf(value: unknown): Uint8Array | undefined {
-  if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength)
-  return isAnyArrayBuffer(value) ? new Uint8Array(value) : undefined
-}
+const ROOM_FOR_LENGTH = ' '.repeat(LENGTH_BYTES)
+/** The parser is recursive. Near the end of the stack, a value could pass on this server, and throw on another. */
+const MAX_DEPTH = 1_000
 
 const isObject = (value: unknown): value is Holder => typeof value === 'object' && value !== null
 
-/** Moves the binary data into `parts`, and leaves null in its place. Copies only the objects that differ. */
-function withoutBytes(given: unknown, path: Key[], parts: Part[]): unknown {
-  if (!isObject(given)) return given
-  const value =
-    !ArrayBuffer.isView(given) && hasMethods(given, ['toJSON']) ? (given['toJSON'] as () => unknown)() : given
-  if (!isObject(value)) return value
-  const bytes = bytesOf(value)
-  if (bytes !== undefined) {
-    parts.push([[...path], bytes])
-    return null
-  }
-  let copy: Holder | undefined
-  for (const key of Array.isArray(value) ? value.keys() : Object.keys(value)) {
-    const before = value[key]
-    path.push(key)
-    const after = withoutBytes(before, path, parts)
-    path.pop()
-    if (after === before) continue
-    copy ??= (Array.isArray(value) ? [...value] : { ...value }) as Holder
-    copy[key] = after
-  }
-  return copy ?? value
+function isBinary(value: object): value is ArrayBufferView | ArrayBuffer {
+  const tag = (value as Holder)[Symbol.toStringTag]
+  if (tag === undefined) return false
+  if (tag === 'Blob' || tag === 'File')
+    throw new TypeError('a Blob cannot be read at once. Send the result of its method bytes')
+  return ArrayBuffer.isView(value) || isArrayBuffer(value)
 }
 
+function checkDepth(depth: number): void {
+  if (depth > MAX_DEPTH) throw new RangeError(`it contains itself, or has more than ${MAX_DEPTH} levels`)
+}
+
+/** What stands for an object in JSON. A `Date` is left to `JSON.stringify`. */
+function jsonOf(value: unknown): unknown {
+  if (!isObject(value) || typeof value['toJSON'] !== 'function') return value
+  return Array.isArray(value) || isBinary(value) || isDate(value)
+    ? value
+    : (value['toJSON'] as () => unknown)()
+}
+
+function hasBytes(given: unknown, depth: number): boolean {
+  const value = jsonOf(given)
+  if (!isObject(value)) return false
+  if (isBinary(value)) return true
+  checkDepth(depth)
+  for (const inner of Array.isArray(value) ? (value as unknown[]) : Object.values(value))
+    if (hasBytes(inner, depth + 1)) return true
+  return false
+}
+
+/** Returns a copy that has null in place of binary data, and moves that into `parts`. */
+function withoutBytes(given: unknown, path: Key[], parts: Part[]): unknown {
+  const value = jsonOf(given)
+  if (!isObject(value) || isDate(value)) return value
+  if (isBinary(value)) {
+    const isView = ArrayBuffer.isView(value)
+    parts.push([
+      [...path],
+      isView ? new Uint8Array(value.buffer, value.byteOffset, value.byteLength) : new Uint8Array(value),
+    ])
+    return null
+  }
+  checkDepth(path.length)
+  const copyOf = (inner: unknown, key: Key): unknown => {
+    path.push(key)
+    const copy = withoutBytes(inner, path, parts)
+    path.pop()
+    return copy
+  }
+  if (Array.isArray(value)) return Array.from(value, copyOf)
+  // A `toJSON` in the copy could move a part away from its path.
+  const entries = Object.entries(value).filter(
+    ([key, inner]) => key !== 'toJSON' || typeof inner !== 'function',
+  )
+  return Object.fromEntries(entries.map(([key, inner]) => [key, copyOf(inner, key)]))
+}
+
+/** Throws `ROLLCALL_INVALID_ARGUMENT`. */
 export function encode(message: object): Buffer {
   const parts: Part[] = []
-  const plain = withoutBytes(message, [], parts)
-  const json = JSON.stringify([plain, parts.map(([path, bytes]) => [path, bytes.length])])
-  const head = Buffer.from(`${' '.repeat(LENGTH_BYTES)}${json}`)
-  head.writeUInt32BE(head.length)
-  return parts.length === 0 ? head : Buffer.concat([head, ...parts.map(([, bytes]) => bytes)])
+  try {
+    const plain = hasBytes(message, 0) ? withoutBytes(message, [], parts) : message
+    const json = JSON.stringify([plain, parts.map(([path, bytes]) => [path, bytes.length])])
+    const head = Buffer.from(ROOM_FOR_LENGTH + json)
+    head.writeUInt32BE(head.length)
+    return parts.length === 0 ? head : Buffer.concat([head, ...parts.map(([, bytes]) => bytes)])
+  } catch (cause) {
+    const text = `a value for other servers must be JSON or binary data: ${toError(cause).message}`
+    throw new RollcallError('ROLLCALL_INVALID_ARGUMENT', text, { cause })
+  }
 }
 
 /** Binary data comes back as a `Buffer`, as it does from a client. */

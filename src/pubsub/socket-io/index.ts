@@ -1,5 +1,6 @@
 import type { Adapter } from 'socket.io-adapter'
 import { checkOption, checkOptions } from '../../base/validation.ts'
+import { localNodeOf } from '../../tracker/local-node.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { createPubSub, type PubSub } from '../pubsub.ts'
 import { NamespaceAdapter, type Namespace } from './adapter.ts'
@@ -28,11 +29,14 @@ function nameOf(options: Partial<AdapterOptions> = {}): string {
 }
 
 /**
- * Returns an adapter for one server of Socket.IO. Values travel as JSON, with binary data at any depth.
+ * Returns an adapter for one server of Socket.IO. Values travel as JSON, with binary data at any depth. So a server with the option
+ * `parser` is refused with `ROLLCALL_INVALID_OPTION`. `connectionStateRecovery` has no effect, because nothing is stored.
  *
- * Acknowledgements, `fetchSockets` and `serverSideEmit` stop waiting for a server when it goes down, and succeed without it and
- * its clients. An `emit` throws `ROLLCALL_LIMIT_EXCEEDED` if its packet is too large for the pubsub, and then reaches nobody.
- * Connection state recovery is not supported, because nothing is stored.
+ * Acknowledgements, `fetchSockets` and `serverSideEmit` stop waiting for a server when it goes down or closes Socket.IO, and succeed
+ * without it and its clients.
+ *
+ * An `emit` throws `ROLLCALL_LIMIT_EXCEEDED` if its packet is too large for the pubsub. It throws `ROLLCALL_INVALID_ARGUMENT` for a
+ * `BigInt`, a `Blob`, a cycle or more than about 1,000 levels. Then it reaches nobody.
  *
  * Throws as `createPubSub`, and `ROLLCALL_INVALID_OPTION` without a `name`.
  */
@@ -43,7 +47,7 @@ export function createAdapter(
   const name = nameOf(options)
   const pubsub: Servers['pubsub'] = createPubSub(node, { name })
   const byName = known.getOrInsert('tracker' in node ? node.tracker : node, new Map())
-  const servers = byName.getOrInsertComputed(name, () => new Servers(pubsub))
+  const servers = byName.getOrInsertComputed(name, () => new Servers(pubsub, localNodeOf(node)))
   if (servers.pubsub !== pubsub) void pubsub.close()
   // No arrow function, because Socket.IO calls it with `new`.
   function create(namespace: Namespace): Adapter {

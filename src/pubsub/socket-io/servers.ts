@@ -1,13 +1,24 @@
-import type { ClusterMessage } from 'socket.io-adapter'
+import type { ClusterMessage, Room } from 'socket.io-adapter'
 import { RollcallError } from '../../base/errors.ts'
 import { clearTimeout, setTimeout } from '../../base/timers.ts'
+import { nameFault } from '../../core/name.ts'
+import type { LocalNode } from '../../tracker/local-node.ts'
+import { RepeatedWarnings } from '../../tracker/log/repeated-warnings.ts'
+import { WIRE_LIMITS } from '../../wire/limits.ts'
 import type { PubSub } from '../pubsub.ts'
 import { decode, encode } from './encoding.ts'
 
 // Every server answers every request, also for a namespace that it does not have. So the members of the pubsub are the list of
-// servers, and no namespace needs heartbeats. The whole answer of a server is a count, and then so many values.
+// servers, and no namespace needs heartbeats. The whole answer of a server is a count, and then so many values. A later count
+// of 0 ends it early.
+//
+// The event of a broadcast is its address: the namespace and the rooms as a JSON array. So a server with nobody in these rooms does
+// not decode it. A request has no address, and neither has a broadcast whose address is no valid name of an event.
 
-type Answer = { readonly count: number } | { readonly value: unknown } | { readonly failure: string }
+type Answer =
+  | { readonly count: number }
+  | { readonly value: unknown }
+  | { readonly failure: string; readonly subject?: string }
 
 interface Request {
   /** The number of values that each server still owes. Infinity until its count has come. */
@@ -19,6 +30,8 @@ interface Request {
 export interface Receiver {
   /** The server of Socket.IO. */
   readonly server: unknown
+  /** No rooms stand for the whole namespace. */
+  hasSocketsIn(rooms: readonly Room[]): boolean
   receive(message: ClusterMessage): void
 }
 
@@ -30,34 +43,50 @@ export interface Message {
 }
 
 /** The default of all adapters of Socket.IO. */
-const TIMEOUT_MS = 5_000
+export const TIMEOUT_MS = 5_000
 
 /** The other servers, as all namespaces of this one see them. */
 export class Servers {
   readonly pubsub: PubSub<{ message: Buffer; answer: Buffer }>
   readonly namespaces = new Map<string, Receiver>()
   readonly #requests = new Map<string, Request>()
+  readonly #local: LocalNode
+  readonly #warnings: RepeatedWarnings
   #nextId = 0
+  #hasWarnedOfRecovery = false
 
-  constructor(pubsub: Servers['pubsub']) {
+  constructor(pubsub: Servers['pubsub'], local: LocalNode) {
     this.pubsub = pubsub
-    pubsub.subscribe('message', ({ payload, node }) => {
-      if (node !== pubsub.id) this.#receive(Object.assign(decode(payload) as ClusterMessage, { uid: node }))
+    this.#local = local
+    this.#warnings = new RepeatedWarnings(local.clock, local.warn)
+    pubsub.subscribe('message', ({ event, payload, node }) => {
+      if (node === pubsub.id || !this.#isWanted(event)) return
+      this.#receive(Object.assign(decode(payload) as ClusterMessage, { uid: node }))
     })
     pubsub.subscribe('answer', ({ payload, node }) =>
       this.#takeAnswer(node, ...(decode(payload) as [string, Answer])),
     )
     pubsub.watchMembers(() => this.#forgetAbsent())
-    pubsub.on('close', () => this.#forgetAbsent())
+    pubsub.on('close', () => {
+      this.#warnings.stop()
+      this.#forgetAbsent()
+    })
   }
 
   get others(): readonly string[] {
     return this.pubsub.closed ? [] : this.pubsub.members
   }
 
-  /** Throws if the message is too large. A node that has stopped is alone, because handlers of `disconnect` may still emit. */
-  tell(message: Message): void {
-    if (!this.pubsub.closed) this.pubsub.publish('message', encode(message))
+  /**
+   * Throws if the message is too large, or cannot be encoded.
+   *
+   * @param rooms - only servers with sockets in these need the message
+   */
+  tell(message: Message, rooms?: Iterable<Room>): void {
+    const bytes = encode(message)
+    const event = rooms && JSON.stringify([message.nsp, ...rooms])
+    const hasAddress = nameFault(event, WIRE_LIMITS.maxKeyBytes) === undefined
+    if (!this.pubsub.closed) this.pubsub.publish('message', bytes, hasAddress ? { event } : undefined)
   }
 
   /** Throws as `tell`. Resolves when each server has answered or is gone. */
@@ -82,17 +111,30 @@ export class Servers {
     })
   }
 
-  /** Returns the bytes that were sent. If the answer cannot be sent, the server that has asked gets the reason. */
+  /** Throws as `tell`. Returns the bytes that were sent. */
   answer(to: string, requestId: string, answer: Answer): number {
-    if (this.pubsub.closed) return 0
-    try {
-      const bytes = encode([requestId, answer])
-      this.pubsub.publish('answer', bytes, { to })
-      return bytes.length
-    } catch (error) {
-      if ('failure' in answer) throw error
-      return this.answer(to, requestId, { failure: String(error) })
-    }
+    const bytes = encode([requestId, answer])
+    if (!this.pubsub.closed) this.pubsub.publish('answer', bytes, { to })
+    return bytes.length
+  }
+
+  /** Logs each kind at a limited rate. */
+  warn(kind: string, text: string): void {
+    if (!this.pubsub.closed) this.#warnings.warn({ kind, where: '', text: () => text })
+  }
+
+  warnOfRecovery(): void {
+    if (this.#hasWarnedOfRecovery) return
+    this.#hasWarnedOfRecovery = true
+    this.#local.warn(
+      'the option connectionStateRecovery of Socket.IO has no effect, because the adapter stores nothing. Remove it: it sends each socket.emit to all servers',
+    )
+  }
+
+  #isWanted(event: string): boolean {
+    if (!event.startsWith('[')) return true
+    const address = JSON.parse(event) as string[]
+    return this.namespaces.get(address.shift() as string)?.hasSocketsIn(address) === true
   }
 
   #receive(message: ClusterMessage): void {
@@ -107,9 +149,8 @@ export class Servers {
     const owed = request?.owed.get(node)
     if (request === undefined || owed === undefined) return
     if ('failure' in answer) {
-      request.end(
-        new RollcallError('ROLLCALL_CALL_FAILED', `${node} cannot send its answer: ${answer.failure}`),
-      )
+      const text = `${node} cannot send ${answer.subject ?? 'its answer'}: ${answer.failure}`
+      request.end(new RollcallError('ROLLCALL_CALL_FAILED', text))
       return
     }
     if (!('count' in answer)) request.take(answer.value)

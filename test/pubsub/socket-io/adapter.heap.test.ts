@@ -25,6 +25,8 @@ test('nothing stays of requests that have succeeded, failed or timed out, or of 
           late,
           repeat(() => asking.serverSideEmitWithAck('ask', false)),
           repeat(() => asking.serverSideEmitWithAck('ask', true)),
+          repeat(() => asking.to(`${names++}`).emit('line', Buffer.of(1))),
+          repeat(async () => asking.emit('line', await Promise.resolve(1n))),
           repeat(() => asking.timeout(60_000).emitWithAck('ask')),
           repeat(() => adapters[0]({ name: `/${names++}`, server: asking }).close()),
         ])
@@ -35,7 +37,15 @@ test('nothing stays of requests that have succeeded, failed or timed out, or of 
             all.map((each) => (each.status === 'rejected' ? (each.reason as RollcallError).code : 'ok')),
           ),
         ])
-        expect(outcomes.flat()).toEqual(['ROLLCALL_CALL_TIMEOUT', 'ROLLCALL_CALL_FAILED', 'ok', 'ok', 'ok'])
+        expect(outcomes.flat()).toEqual([
+          'ROLLCALL_CALL_TIMEOUT',
+          'ROLLCALL_CALL_FAILED',
+          'ok',
+          'ok',
+          'ROLLCALL_INVALID_ARGUMENT',
+          'ok',
+          'ok',
+        ])
       }
     }
     await work()

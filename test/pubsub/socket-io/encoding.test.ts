@@ -60,6 +60,11 @@ test('keys and values that look special are plain data', () => {
   expect({}).not.toHaveProperty('picture')
 })
 
+test('a toJSON in the result of another one cannot move binary data away', () => {
+  const value = { toJSON: () => ({ inner: { bytes: Buffer.of(1) }, toJSON: () => null }) }
+  expect(sent(value)).toStrictEqual({ inner: { bytes: Buffer.of(1) } })
+})
+
 test('binary data takes its own size, so that it may fill the limit of a message', () => {
   expect(encode({ files: [{ bytes: Buffer.alloc(10_000) }] }).length).toBeLessThan(10_100)
 })

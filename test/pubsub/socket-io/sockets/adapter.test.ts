@@ -1,7 +1,6 @@
 import { Server, type Socket as ServerSocket } from 'socket.io'
-import { io as connect } from 'socket.io-client'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { createRegistry, createTracker } from '../../../../src/index.ts'
+import { createRegistry } from '../../../../src/index.ts'
 import { createPubSub } from '../../../../src/pubsub/index.ts'
 import { createAdapter } from '../../../../src/pubsub/socket-io/index.ts'
 import { Fleet } from '../../../processes/fleet.ts'
@@ -9,60 +8,7 @@ import { CLUSTER } from '../../../support/cluster-name.ts'
 import { onUnix } from '../../../support/systems.ts'
 import type { ChildCommands } from './child.ts'
 import { startSite } from './site.ts'
-
-/** Longer than any test may take, so a request that ends has not waited for it. */
-const NEVER_MS = 600_000
-const APP = { name: 'app' }
-
-type Site = Awaited<ReturnType<typeof startSite>>
-type Ack = (value?: unknown) => void
-
-async function startNode(seed?: Site) {
-  const tracker = await createTracker({ cluster: CLUSTER, join: seed?.tracker.addresses ?? [] })
-  onTestFinished(() => tracker.close())
-  return tracker
-}
-
-async function addSite(seed?: Site, options?: Parameters<typeof startSite>[1]) {
-  const site = await startSite(await startNode(seed), options)
-  onTestFinished(() => site.io.close())
-  return site
-}
-
-/** `log` has the events that the client has got, with their arguments. */
-async function visit(url: string, namespace = '') {
-  const client = connect(`${url}${namespace}`, {
-    transports: ['websocket'],
-    forceNew: true,
-    reconnection: false,
-  })
-  onTestFinished(() => void client.close())
-  const log: unknown[][] = []
-  client.onAny((...event: unknown[]) => log.push(event))
-  await new Promise<void>((resolve) => client.once('connect', resolve))
-  return { client, log }
-}
-
-async function seat(site: Site, namespace = '') {
-  const { client, log } = await visit(site.url, namespace)
-  return { ...site, client, log, socket: site.io.of(namespace).sockets.get(client.id!)! }
-}
-
-/** Three servers with one client each. */
-async function startThree(options?: Parameters<typeof startSite>[1]) {
-  const first = await addSite(undefined, options)
-  const others = [await addSite(first, options), await addSite(first, options)] as const
-  const all = [await seat(first), await seat(others[0]), await seat(others[1])] as const
-  /** The events of each client, once all that the first server has sent has arrived. */
-  async function logs() {
-    first.io.emit('end')
-    await expect.poll(() => all.every(({ log }) => log.at(-1)?.[0] === 'end')).toBe(true)
-    return all.map(({ log }) => log.splice(0).slice(0, -1))
-  }
-  return { all, io: first.io, logs }
-}
-
-const idsOf = (sockets: readonly { id: string }[]) => sockets.map(({ id }) => id).sort()
+import { addSite, APP, idsOf, NEVER_MS, seat, startNode, startThree, visit, type Ack } from './sites.ts'
 
 describe('a broadcast', () => {
   test('reaches the clients that its rooms, exceptions and flags choose, once', async () => {
@@ -204,13 +150,22 @@ describe('fetchSockets', () => {
     expect(sockets.filter(({ data }) => data === text)).toHaveLength(15)
   })
 
-  test('says why another server cannot send its sockets', async () => {
+  test('names the socket that another server cannot send, and says why', async () => {
     const { all, io } = await startThree()
-    all[1].socket.data = { id: 1n }
-    await expect(io.timeout(NEVER_MS).fetchSockets()).rejects.toMatchObject({
-      code: 'ROLLCALL_CALL_FAILED',
-      message: expect.stringMatching(`${all[1].tracker.id} .*BigInt`) as string,
-    })
+    const { socket, tracker } = await seat(all[1])
+    const loop: unknown[] = []
+    loop.push(loop)
+    const cases = { BigInt: 1n, 'contains itself': loop, 'the limit is': Buffer.alloc(5 * 1024 * 1024) }
+    for (const [reason, data] of Object.entries(cases)) {
+      socket.data = data
+      await expect(io.timeout(NEVER_MS).fetchSockets()).rejects.toMatchObject({
+        code: 'ROLLCALL_CALL_FAILED',
+        message: expect.stringMatching(
+          `${tracker.id} cannot send the socket ${socket.id}: .*${reason}`,
+        ) as string,
+      })
+    }
+    expect(await io.except(socket.id).fetchSockets()).toHaveLength(3)
   })
 })
 
