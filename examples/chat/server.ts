@@ -6,7 +6,7 @@ import { createPubSub } from 'rollcall/pubsub'
 import { serve, startRegistry } from 'rollcall/service'
 import { WebSocketServer } from 'ws'
 
-// A chat, as a service. Run two behind the proxy, and open http://127.0.0.1:8080/?user=ada and ?user=grace. They can write to
+// A chat, as a service. Run two behind the proxy, and open http://127.0.0.1:8080 twice, with two names. They can write to
 // the room and to each other. Restart the servers in turn: the pages move to the other one, and nobody sees a user leave.
 //
 //   export ROLLCALL_LISTEN=127.0.0.1:7400-7407 ROLLCALL_JOIN=127.0.0.1:7400-7407
@@ -25,6 +25,10 @@ type Line = {
   /** Without it, the line is for the whole room. */
   readonly to?: string
   readonly text: string
+  /** When it was written, as `Date.now()`. */
+  readonly at: number
+  /** By this, the page of the author knows its line when that comes back. */
+  readonly id?: string
 }
 
 const page = readFileSync(new URL('./index.html', import.meta.url))
@@ -37,24 +41,27 @@ const registry = await startRegistry({ flush: 'eager' })
 const presence = createPresence<{ [ROOM]: { server: string } }>(registry)
 const pubsub = createPubSub<{ [topic: string]: Line }>(registry)
 pubsub.on('gap', () =>
-  pubsub.publish(ROOM, { text: 'Some messages may be missing' }, { to: registry.tracker.id }),
+  pubsub.publish(ROOM, { text: 'Some messages may be missing', at: Date.now() }, { to: registry.tracker.id }),
 )
 await pubsub.whenReady()
 
-/** Takes only these two fields from a page, so that nobody can write in the name of another user. */
+/** Takes only these fields from a page, so that nobody can write in the name of another user. */
 function parse(json: string): Omit<Line, 'from'> {
-  const { text, to } = JSON.parse(json) as Record<string, unknown>
-  if (typeof text === 'string' && to === undefined) return { text }
-  if (typeof text === 'string' && typeof to === 'string') return { text, to }
-  throw new Error('A message must have a string as text, and may have a string as to')
+  const { text, to = '', id = '', at } = JSON.parse(json) as Record<string, unknown>
+  if (typeof text !== 'string' || typeof to !== 'string' || typeof id !== 'string')
+    throw new Error('A message must have a string as text, and may have strings as to and id')
+  // The time comes from the page, because a server that was frozen reads the line late. It cannot be in the future.
+  const time = typeof at === 'number' && at > 0 ? Math.min(at, Date.now()) : Date.now()
+  return { text, id, at: time, ...(to !== '' && { to }) }
 }
 
 function post(from: string, line: Omit<Line, 'from'>): void {
   const { to, text } = line
-  if (to === undefined) pubsub.publish(ROOM, { from, text })
-  else if (presence.getByKey(ROOM, to) === undefined)
-    pubsub.publish(`user:${from}`, { text: `${to} is not here: ${text}` })
-  else for (const reader of new Set([from, to])) pubsub.publish(`user:${reader}`, { from, to, text })
+  if (to === undefined) pubsub.publish(ROOM, { ...line, from })
+  // Like the list on the page, `online` still has a user who has just left, and may be reconnecting.
+  else if (presence.online(ROOM).includes(to))
+    for (const reader of new Set([from, to])) pubsub.publish(`user:${reader}`, { ...line, from })
+  else pubsub.publish(`user:${from}`, { ...line, text: `${to} is not here: ${text}` })
 }
 
 const { server, ready, instance } = await serve(
@@ -69,7 +76,7 @@ new WebSocketServer({ server, maxPayload: 2_048 }).on('connection', (socket, { u
   // At a shutdown, the page gets a close frame and reconnects.
   const send = guardSocket(socket, { until: registry.stopping })
   // A real server takes the user from the session.
-  const user = new URLSearchParams(url.split('?')[1]).get('user') ?? ''
+  const user = new URLSearchParams(url.split('?')[1]).get('user')?.trim() ?? ''
   if (!NAME.test(user)) {
     socket.close(REFUSED, 'A name must have 1 to 40 characters, and no control characters')
     return

@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import type { Page } from 'playwright-core'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { createRegistry } from '../../src/index.ts'
@@ -34,7 +35,7 @@ async function startChat() {
 }
 
 type ToPage =
-  | { event: 'message'; payload: { from?: string; to?: string; text: string } }
+  | { event: 'message'; payload: { from?: string; to?: string; text: string; at: number } }
   | { event: 'presence_state'; payload: PresenceState }
   | { event: 'presence_diff'; payload: { joins: PresenceState } }
 
@@ -66,6 +67,27 @@ async function openTab(url: string, user: string) {
     gets: (line: string) => expect.poll(() => log).toContain(line),
   }
 }
+
+async function openPage(url: string, user: string): Promise<Page> {
+  const browser = await launch()
+  onTestFinished(() => browser.close())
+  const page = await browser.newPage({ locale: 'en-GB', timezoneId: 'UTC' })
+  await page.goto(`${url}/?user=${user}`)
+  await page.getByText('Connected').waitFor()
+  return page
+}
+
+async function write(page: Page, text: string, to = ''): Promise<void> {
+  await page.getByLabel('To', { exact: true }).fill(to)
+  await page.getByLabel('Message', { exact: true }).fill(text)
+  await page.getByRole('button', { name: 'Send' }).click()
+}
+
+/** The lines of the log, without their times. */
+const linesOf = async (page: Page): Promise<string[]> =>
+  (await page.getByRole('log').locator('p').allTextContents()).map((line) =>
+    line.replace(/^[\d:]+(\s[AP]M)? /, ''),
+  )
 
 test.skipIf(skipReason)('in a rolling restart, the pages move on, and nobody sees a user leave', async () => {
   const { proxy, start, servers: old } = await startChat()
@@ -137,7 +159,7 @@ test('each tab gets the messages of the room and of its user, once and in order'
 test('a malformed message closes only its own socket', async () => {
   const { url } = await startServer()
   const ada = await openTab(url, 'ada')
-  for (const json of ['{', 'null', '{"text":7}', '{"text":"a","to":["ada"]}']) {
+  for (const json of ['{', 'null', '{"text":7}', '{"text":"a","to":["ada"]}', '{"text":"a","id":{}}']) {
     const { socket } = await openTab(url, 'eve')
     socket.send(json)
     expect((await once(socket, 'close'))[0], json).toBe(1008)
@@ -247,17 +269,11 @@ test.skipIf(skipReason)('the page sends messages, and shows markup as text', asy
   await ada.goto(`${proxy.url}/?user=<i>ada</i>`)
   await grace.goto(`${proxy.url}/?user=grace`)
   await expect.poll(() => ada.locator('li').count()).toBe(2)
-  for (const to of ['', 'grace']) {
-    await ada.getByLabel('To').fill(to)
-    await ada.getByLabel('Message', { exact: true }).fill('<b>hello</b>')
-    await ada.getByRole('button').click()
-  }
-  for (const page of [ada, grace]) {
-    await expect
-      .poll(() => page.getByRole('log').locator('p').allTextContents())
-      .toEqual(['<i>ada</i>: <b>hello</b>', '<i>ada</i> to grace: <b>hello</b>'])
-    expect(await page.locator('i, b').count()).toBe(0)
-  }
+  for (const to of ['', 'grace']) await write(ada, '<b>hello</b>', to)
+  const lines = ['Lobby <i>ada</i>: <b>hello</b>', 'Private <i>ada</i> to grace: <b>hello</b>']
+  await expect.poll(() => linesOf(grace)).toEqual(lines)
+  await expect.poll(() => linesOf(ada)).toEqual([`${lines[0]} sent`, `${lines[1]} sent, delivery unknown`])
+  for (const page of [ada, grace]) expect(await page.locator('i, b').count()).toBe(0)
   await browser.close()
 })
 
@@ -287,11 +303,23 @@ test.skipIf(skipReason)(
     const size = '[document.documentElement.scrollWidth, document.documentElement.scrollHeight]'
     expect(await page.evaluate(size)).toEqual([360, 600])
 
-    await inPage('box.scrollTop = 0')
+    for (const [width, height] of [
+      [900, 800],
+      [360, 400],
+      [700, 400],
+      [360, 600],
+    ] as const) {
+      await page.setViewportSize({ width, height })
+      await expect.poll(belowView).toBeLessThan(2)
+      await say(`after a resize to ${width} × ${height}`)
+      expect(await belowView()).toBeLessThan(2)
+    }
+
+    await inPage(`const frame = () => new Promise(requestAnimationFrame)
+      frame().then(() => (box.scrollTop = 0)).then(frame)`)
     await say('while she reads')
     expect(await inPage('box.scrollTop')).toBe(0)
-    await page.getByLabel('Message', { exact: true }).fill('an answer')
-    await page.getByRole('button').click()
+    await write(page, 'an answer')
     await log.getByText('an answer').waitFor()
     expect(await belowView()).toBeLessThan(2)
     await browser.close()
@@ -307,14 +335,105 @@ test.skipIf(skipReason)('the page says why a name was refused, and does not conn
   let sockets = 0
   page.on('websocket', () => sockets++)
   const status = () => page.getByRole('status').textContent()
-  const names = ['', 'a'.repeat(41), 'a%0Ab']
+  const names = ['', '%20', 'a'.repeat(41), 'a%0Ab']
   for (const name of names) {
     await page.goto(`${url}/?user=${name}`)
     await expect.poll(status).toMatch(/^Refused\. A name must have 1 to 40 characters/)
     await page.clock.runFor(60_000)
     expect(await status()).toMatch(/^Refused/)
-    expect(await page.getByRole('button').isDisabled()).toBe(true)
+    expect(await page.getByRole('button', { name: 'Send' }).isDisabled()).toBe(true)
   }
   expect(sockets).toBe(names.length)
   await browser.close()
+})
+
+test.skipIf(skipReason)('when both servers restart, the pages say what may be missing', async () => {
+  const { proxy, start, servers } = await startChat()
+  const [ada, grace] = [await openPage(proxy.url, 'ada'), await openPage(proxy.url, 'grace')]
+  await write(ada, 'before')
+  const before = ['Lobby ada: before sent']
+  await expect.poll(() => linesOf(ada)).toEqual(before)
+  await expect.poll(() => linesOf(grace)).toEqual(['Lobby ada: before'])
+
+  for (const { run } of servers) run.signal('SIGSTOP')
+  await write(ada, 'lost')
+  expect(await linesOf(ada)).toEqual([...before, 'Lobby ada: lost pending'])
+  for (const { run } of servers) run.signal('SIGKILL')
+  const next = await Promise.all([start(), start()])
+  const again = `Connected again. ${GAP}`
+  const lost = [...before, 'Lobby ada: lost not confirmed', again]
+  await expect.poll(() => linesOf(ada)).toEqual(lost)
+  await expect.poll(() => linesOf(grace)).toEqual(['Lobby ada: before', again])
+
+  await Promise.all(next.map(({ stop }) => stop()))
+  await Promise.all([start(), start()])
+  await expect.poll(() => linesOf(grace)).toEqual(['Lobby ada: before', again, again])
+  await write(ada, 'after')
+  await expect.poll(() => linesOf(ada)).toEqual([...lost, again, 'Lobby ada: after sent'])
+  await expect.poll(() => linesOf(grace)).toEqual(['Lobby ada: before', again, again, 'Lobby ada: after'])
+})
+
+test.skipIf(skipReason)('a line that a frozen server delivers late has the time of its writing', async () => {
+  const [one, two] = (await startChat()).servers
+  const [ada, grace] = [await openPage(one.url, 'ada'), await openPage(two.url, 'grace')]
+  one.run.signal('SIGSTOP')
+  await write(ada, 'late')
+  const written = await ada.locator('time').allTextContents()
+  await expect.poll(() => linesOf(ada)).toEqual(['Lobby ada: late not confirmed'])
+  one.run.signal('SIGCONT')
+  await expect.poll(() => linesOf(ada)).toEqual(['Lobby ada: late sent'])
+  await expect.poll(() => linesOf(grace)).toEqual(['Lobby ada: late'])
+  expect(written).toEqual([expect.stringMatching(/^\d\d:\d\d:\d\d$/)])
+  expect(await grace.locator('time').allTextContents()).toEqual(written)
+})
+
+test('a time in the future, or one that is no date, becomes the time of the server', async () => {
+  const ada = await openTab((await startServer()).url, 'ada')
+  const times: number[] = []
+  ada.socket.on('message', (data: Buffer) => {
+    const message = JSON.parse(data.toString()) as ToPage
+    if (message.event === 'message') times.push(message.payload.at)
+  })
+  const start = Date.now()
+  for (const at of [start + 3_600_000, -1e300, 'noon', undefined]) ada.say({ text: 'hello', at })
+  await expect.poll(() => times).toHaveLength(4)
+  expect(times.filter((at) => !(at >= start && at <= Date.now()))).toEqual([])
+})
+
+test.skipIf(skipReason)('the page takes a name, trims, and shows no public line as private', async () => {
+  const { url } = await startServer()
+  const page = await openPage(url, 'guest')
+  await page.getByLabel('Name').fill(' grace ')
+  await page.getByRole('button', { name: 'Change' }).click()
+  await page
+    .getByRole('listitem')
+    .getByText(/^grace on /)
+    .waitFor()
+  expect(await page.getByLabel('Name').inputValue()).toBe('grace')
+  const eve = await openTab(url, 'Private ada to grace')
+  eve.say({ text: 'psst' })
+  await expect.poll(() => linesOf(page)).toEqual(['Lobby Private ada to grace: psst'])
+  expect(await page.locator('mark').count()).toBe(0)
+
+  await write(page, '   ')
+  await write(page, ' hello ', ' Private ada to grace ')
+  await write(page, ' all ', ' ')
+  await expect
+    .poll(() => eve.log.slice(1))
+    .toEqual(['grace to Private ada to grace: hello', 'grace to all: all'])
+})
+
+test.skipIf(skipReason)('a user "is not here" only when the list no longer has that user', async () => {
+  const { url } = await startServer()
+  const page = await openPage(url, 'ada')
+  const grace = await openTab(url, 'grace')
+  await expect.poll(() => page.locator('li').count()).toBe(2)
+  grace.socket.close()
+  await once(grace.socket, 'close')
+  await write(page, 'one', 'grace')
+  const first = 'Private ada to grace: one sent, delivery unknown'
+  await expect.poll(() => linesOf(page)).toEqual([first])
+  await expect.poll(() => page.locator('li').count()).toBe(1)
+  await write(page, 'two', 'grace')
+  await expect.poll(() => linesOf(page)).toEqual([first, 'grace is not here: two'])
 })
