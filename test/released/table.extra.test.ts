@@ -8,6 +8,7 @@ import * as postgres from '../../src/presence/postgres/index.ts'
 import { missingPostgres, startPostgres } from '../presence/sockets/postgres.ts'
 import { CLUSTER } from '../support/cluster-name.ts'
 import { mustSkip } from '../support/programs.ts'
+import { LAST_RELEASE } from './project.ts'
 import { RELEASES, testWithRelease } from './release.ts'
 
 const PRESENT = { ...rollcall, ...presence, ...postgres }
@@ -77,7 +78,13 @@ testWithRelease(
   WITH_WRITER,
 )
 
-for (const first of ['released', 'present'] as const) {
+/** Whether the first and the second server are authoritative. 0.11.0 knows no audiences, so each reports without waiting for the other. */
+const SHARING = [
+  { release: '7e03c55f', authoritative: [true, true] },
+  { release: LAST_RELEASE, authoritative: [true, false] },
+].flatMap((each) => (['released', 'present'] as const).map((first) => ({ ...each, first })))
+
+for (const { release, authoritative, first } of SHARING) {
   testWithRelease(
     `its writer shares the cluster and the table, and the ${first} one, which starts and stops first, sets nobody else offline`,
     async (project, { skip }) => {
@@ -95,8 +102,7 @@ for (const first of ['released', 'present'] as const) {
       const [firstCode, secondCode] = first === 'released' ? [released, PRESENT] : [PRESENT, released]
       const one = await startServer(firstCode, pool)
       const other = await startServer(secondCode, pool, one.tracker.addresses)
-      // Each reports without waiting for the other.
-      await expect.poll(() => [one.users.authoritative, other.users.authoritative]).toEqual([true, true])
+      await expect.poll(() => [one.users.authoritative, other.users.authoritative]).toEqual(authoritative)
       one.enter('ada')
       other.enter('bob')
       await expect.poll(online).toEqual(['ada', 'bob'])
@@ -107,5 +113,6 @@ for (const first of ['released', 'present'] as const) {
       expect(await rows('SELECT DISTINCT key FROM leaves')).toEqual(['ada'])
       expect([...one.problems, ...other.problems]).toEqual([])
     },
+    [release],
   )
 }
