@@ -67,7 +67,7 @@ export class Answers {
     for (const socket of sockets) {
       if (bytes > FLUSH_BYTES) {
         bytes = 0
-        await this.#servers.pubsub.flush()
+        await this.#servers.pubsub.flushTo(node)
       }
       const sent = this.#send(node, id, socket, `the socket ${socket.id}`)
       if (sent === undefined) return

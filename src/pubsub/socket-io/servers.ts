@@ -86,7 +86,7 @@ export class Servers {
     const bytes = encode(message)
     const event = rooms && JSON.stringify([message.nsp, ...rooms])
     const hasAddress = nameFault(event, WIRE_LIMITS.maxKeyBytes) === undefined
-    if (!this.pubsub.closed) this.pubsub.publish('message', bytes, hasAddress ? { event } : undefined)
+    this.pubsub.offer('message', bytes, hasAddress ? { event } : undefined)
   }
 
   /** Throws as `tell`. Resolves when each server has answered or is gone. */
@@ -114,7 +114,7 @@ export class Servers {
   /** Throws as `tell`. Returns the bytes that were sent. */
   answer(to: string, requestId: string, answer: Answer): number {
     const bytes = encode([requestId, answer])
-    if (!this.pubsub.closed) this.pubsub.publish('answer', bytes, { to })
+    this.pubsub.offer('answer', bytes, { to })
     return bytes.length
   }
 

@@ -69,6 +69,18 @@ describe('a broadcast', () => {
   })
 })
 
+test('a burst above the queue of the pubsub does not throw: the rest is dropped for other servers, and logged', async () => {
+  const { all, io } = await startThree()
+  const [a, b] = all
+  const text = 'x'.repeat(3_000_000)
+  for (let count = 0; count < 15; count++) io.to([a.socket.id, b.socket.id]).emit('line', count, text)
+  await expect.poll(() => a.log.length).toBe(15)
+  await expect
+    .poll(() => b.log.slice(0, 10).map(([, count]) => count))
+    .toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
+  expect(a.warnings).toContainEqual(expect.stringContaining('dropped 4 messages'))
+})
+
 describe('acknowledgements', () => {
   test('come from each client, also binary and empty ones', async () => {
     const { all, io } = await startThree()
@@ -288,6 +300,7 @@ describe('a server', () => {
     c.io.emit('alone')
     expect(await c.io.fetchSockets()).toEqual([c.socket])
     await expect.poll(() => [a.log, c.log]).toEqual([[['last']], [['last'], ['alone']]])
+    expect(c.warnings).toEqual([expect.stringContaining('dropped')])
   })
 
   test('that is closed delays nobody, and a new one can follow it on its node', async () => {

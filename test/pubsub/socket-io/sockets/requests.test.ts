@@ -1,6 +1,9 @@
 import type { Socket } from 'socket.io'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { NEVER_MS, seat, startThree, type Ack } from './sites.ts'
+import { Fleet } from '../../../processes/fleet.ts'
+import { CLUSTER } from '../../../support/cluster-name.ts'
+import type { ChildCommands } from './child.ts'
+import { addSite, NEVER_MS, seat, startThree, type Ack } from './sites.ts'
 
 const callbacksOf = (socket: Socket) => (Reflect.get(socket, 'acks') as Map<number, unknown>).size
 
@@ -103,4 +106,15 @@ test('serverSideEmit says why another server cannot send its answer', async () =
     code: 'ROLLCALL_CALL_FAILED',
     message: expect.stringMatching(`${all[1].tracker.id} cannot send its answer: .*BigInt`) as string,
   })
+})
+
+test('a long list of sockets does not wait for a third server that is behind', async () => {
+  const a = await addSite()
+  const b = await addSite(a)
+  for (let count = 0; count < 3; count++) (await seat(b)).socket.data = 'x'.repeat(1_100_000)
+  const fleet = new Fleet<ChildCommands>(new URL('./child.ts', import.meta.url))
+  onTestFinished(() => fleet.end())
+  await fleet.spawn().ask('open', CLUSTER, a.tracker.addresses)
+  for (let count = 0; count < 30_000; count++) b.io.serverSideEmit('work')
+  expect(await a.io.timeout(15_000).fetchSockets()).toHaveLength(3)
 })
