@@ -199,10 +199,10 @@ module.exports = {
       '^node_modules/@humanwhocodes/momoa/',
       '^(node:)?(buffer|crypto|http|net|timers/promises|util)$',
     ]),
-    // It runs in a browser: of the rest it knows only types, and two pure rules.
+    // It runs in a browser: of the rest it knows only types, and a few pure functions.
     only('page', [
       '^src/base/passwords\\.ts$',
-      '^src/registry/(api/(types|lookups|levers|events|obedience)|operations/(doctor|journal)/types)\\.ts$',
+      '^src/registry/(api/(types|lookups|levers|events|obedience|describe-member)|operations/(doctor|journal)/types)\\.ts$',
       '^src/tracker/(ports|types|diagnostics/diagnostics)\\.ts$',
       '^src/http/streams/status\\.ts$',
       '^node_modules/(preact|eventsource-parser)/',

@@ -113,6 +113,8 @@ export type {
   Finding,
   FindingCode,
   NoAnswerReason,
+  PubSubMember,
+  PubSubStatus,
   Severity,
   UnansweredNode,
   View,
@@ -120,6 +122,7 @@ export type {
   ViewedLever,
   ViewedNode,
   ViewedOptions,
+  ViewedPubSubs,
   ViewedService,
 } from './registry/operations/doctor/types.ts'
 export type { ServiceWatch, Since, Snapshot, WatchOptions } from './registry/api/watches.ts'

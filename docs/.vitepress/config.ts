@@ -98,6 +98,7 @@ export default defineConfig({
           { text: 'A long split heals', link: '/runbooks/split-brain' },
           { text: 'A node comes and goes', link: '/runbooks/flapping-node' },
           { text: 'The cluster is overloaded', link: '/runbooks/overload' },
+          { text: 'Messages are lost', link: '/runbooks/lost-messages' },
         ],
       },
       {

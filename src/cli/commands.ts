@@ -79,6 +79,14 @@ export function addQueryCommands(define: DefineCommand, sendQuery: SendQuery): v
     .option('--count <n>', 'watch, and exit after this many results', readCount)
   queryOnRun(doctor, [], sendQuery)
 
+  const pubsubs = define(
+    'pubsubs [name]',
+    'list the members and losses of each pubsub',
+    'Asks all nodes what waits for each member, and what was dropped and lost.',
+    'With a name, it also lists each pair of members and the way that it uses.',
+  ).option('--timeout-ms <ms>', 'longest time to wait. Default 3,333', readMs)
+  queryOnRun(pubsubs, ['name'], sendQuery)
+
   const drain = define(
     'drain [name]',
     'remove services without interrupting calls',

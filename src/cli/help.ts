@@ -12,9 +12,9 @@ export function formatHelp(command: Command, helper: Help): string {
     command.parent === null
       ? [
           'Usage: rollcall [--help | --version] [--url <url>] <command> [options]',
-          ...formatCommands(command, helper),
-          // One line for both, so that all fits into a terminal of 24 lines.
+          // This line takes the place of the title of the list, so that all fits into a terminal of 24 lines.
           `${command.description()} See also: rollcall <command> --help, rollcall --exit-codes`,
+          ...formatCommands(command, helper).slice(1),
         ]
       : [
           `Usage: ${helper.commandUsage(command)}`,

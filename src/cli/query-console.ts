@@ -9,8 +9,9 @@ import {
 import type { ListedEntry, TopicCount } from '../console/subject.ts'
 import { printEntries, printTopics } from '../console/output/entries.ts'
 import { printLeverRows, printLevers, toLeverRow } from '../console/output/lever-views.ts'
+import { printPubSubs } from '../console/output/pubsubs.ts'
 import { printable } from '../console/output/table.ts'
-import type { Examination } from '../registry/operations/doctor/types.ts'
+import type { Examination, PubSubStatus } from '../registry/operations/doctor/types.ts'
 import type { Lever } from '../registry/api/levers.ts'
 import { printHistory, printPastLookup } from '../console/output/journal.ts'
 import type { JournalRecord, PastLookup } from '../registry/operations/journal/types.ts'
@@ -71,6 +72,14 @@ export async function queryConsole(call: CallNode, query: ConsoleQuery, printer:
       return await printPast(first as PastLookup, printer)
     case 'history':
       return await printList(values as JournalRecord[], printHistory, printer)
+    case 'pubsubs': {
+      const hasPairs = args['name'] !== undefined
+      return await printList(
+        values as PubSubStatus[],
+        (list, width) => printPubSubs(list, width, hasPairs),
+        printer,
+      )
+    }
     case 'drain':
       return await printList(values as Instance[], printDrained, printer)
     case 'levers':

@@ -201,7 +201,7 @@ export const METRICS = {
     help: 'Published messages that this node knows it missed.',
     labels: [],
   },
-  pubsub_dropped_total: { type: 'counter', help: 'Messages given up for a slow or dead member.', labels: [] },
+  pubsub_dropped_total: { type: 'counter', help: 'Published messages that this node gave up.', labels: [] },
   pubsub_gaps_total: { type: 'counter', help: 'Events gap of pubsubs.', labels: [] },
 } as const satisfies Record<string, MetricKind>
 

@@ -17,6 +17,7 @@ import { AbandonedLevers } from './views/lever-notes.tsx'
 import { LeversView } from './views/levers.tsx'
 import { NodeView } from './views/node.tsx'
 import { NodesView } from './views/nodes.tsx'
+import { PubSubsView } from './views/pubsubs.tsx'
 import { ServiceView } from './views/service.tsx'
 import { ServicesView } from './views/services.tsx'
 
@@ -93,7 +94,7 @@ export function App({
         )}
       </main>
       <footer>
-        <kbd>1</kbd>–<kbd>5</kbd> views · <kbd>/</kbd> filter · <kbd>↑</kbd> <kbd>↓</kbd> rows ·{' '}
+        <kbd>1</kbd>–<kbd>6</kbd> views · <kbd>/</kbd> filter · <kbd>↑</kbd> <kbd>↓</kbd> rows ·{' '}
         <kbd>Enter</kbd> open
       </footer>
     </>
@@ -106,6 +107,7 @@ function View({ route: { view, subject } }: { readonly route: Route }): VNode {
   if (view === 'cluster') return <ClusterView />
   if (view === 'levers') return <LeversView />
   if (view === 'events') return <EventsView />
+  if (view === 'pubsubs') return <PubSubsView name={subject} />
   return (
     <>
       <ViewTitle title="Not found" />

@@ -9,7 +9,7 @@ import type { Tracker } from '../tracker/tracker.ts'
 import type { AnyTopics, NodeInfo } from '../tracker/types.ts'
 import { callOptionsOf } from './definition/definition.ts'
 import { diagnose, type RegistryDiagnostics } from './diagnostics.ts'
-import type { Examination, ExamineOptions } from './operations/doctor/types.ts'
+import type { Examination, ExamineOptions, PubSubStatus } from './operations/doctor/types.ts'
 import { REGISTRY_EVENTS, type RegistryEvents } from './api/events.ts'
 import { readHistory } from './operations/journal/history.ts'
 import type { NodeState, RegistryNode } from './api/node.ts'
@@ -403,6 +403,14 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
    */
   examine(options: ExamineOptions = {}): Promise<Examination> {
     return this.#parts.doctor.examine(options)
+  }
+
+  /**
+   * Lists the pubsubs of the cluster by name, or only the one with this name. It asks all nodes once, for what waits for each
+   * member and what was dropped and lost. This node need not be a member. Rejects as `examine` does.
+   */
+  pubsubs(name?: string, options: ExamineOptions = {}): Promise<readonly PubSubStatus[]> {
+    return this.#parts.doctor.pubsubs(name, options)
   }
 
   /**

@@ -184,6 +184,7 @@ export class Engine {
       diagnose: () => this.diagnose(),
       isIsolated: () => this.isolated,
       nodes: () => known.directory.all(),
+      pubsub: this.pubsub,
       report,
     })
   }

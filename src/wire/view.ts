@@ -2,6 +2,7 @@ import type { Head, NodeId } from '../core/frame.ts'
 import { utf8Length } from '../core/name.ts'
 import { invalid } from './check.ts'
 import { amount, flag, listOf, objectOf, optional, orNull, text } from './shape.ts'
+import { hasFigures, pubsubsShape, type ViewedPubSubs } from './view-pubsubs.ts'
 
 /** The options that should be the same on all nodes of a cluster. */
 export interface ViewedOptions {
@@ -104,6 +105,8 @@ export interface View {
   readonly calls: readonly ViewedCalls[]
   /** Number of rows that did not fit into `calls`. */
   readonly omittedCalls: number
+  /** Missing for a node of release 0.12. */
+  readonly pubsubs?: ViewedPubSubs
   /** Number of rows that did not fit into the view. */
   readonly omitted: { readonly nodes: number; readonly services: number; readonly levers: number }
 }
@@ -185,6 +188,7 @@ const timedView = objectOf<TimedView>({
     administrators: optional(orNull(listOf(text, MAX_LISTED))),
     calls: listOf(called),
     omittedCalls: amount,
+    pubsubs: optional(pubsubsShape),
     omitted: objectOf({ nodes: amount, services: amount, levers: amount }),
   }),
   wallMs: amount,
@@ -194,12 +198,15 @@ const timedView = objectOf<TimedView>({
 /** Room for the digits of `omitted`, bytes. */
 const SPARE_BYTES = 32
 
+const NO_PUBSUBS: ViewedPubSubs = { names: [], links: [], omittedLinks: 0, losses: [] }
+
 /** Encodes a view in at most `maxBytes`. Leaves out the last rows of each list, and counts them in `omitted`. */
 export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
   const { view } = timed
+  const { pubsubs: told = NO_PUBSUBS } = view
   const facts = {
     ...timed,
-    view: { ...view, neighbours: [], nodes: [], services: [], levers: [], calls: [] },
+    view: { ...view, neighbours: [], nodes: [], services: [], levers: [], calls: [], pubsubs: NO_PUBSUBS },
   }
   let room = maxBytes - SPARE_BYTES - utf8Length(JSON.stringify(facts))
   /** The first rows that fit into a share of the room that is left. */
@@ -216,10 +223,17 @@ export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
   }
   const neighbours = take(view.neighbours, 1 / 3)
   const levers = take(view.levers, 1 / 3)
+  const names = take(told.names, 1 / 3)
+  const losses = take(told.losses, 1 / 5)
+  const firstLinks = take(told.links.filter(hasFigures), 1 / 2)
   const calls = take(view.calls, 1 / 4)
   const omittedCalls = view.omittedCalls + view.calls.length - calls.length
   const nodes = take(view.nodes, 1 / 2)
   const services = take(view.services, 1)
+  // A link without figures tells only its way, so it gets the room that nothing else needs.
+  const links = [...firstLinks, ...take(told.links.slice(firstLinks.length), 1)]
+  const omittedLinks = told.omittedLinks + told.links.length - links.length
+  const pubsubs = view.pubsubs && { names, links, omittedLinks, losses }
   const omitted = {
     nodes: view.omitted.nodes + view.nodes.length - nodes.length,
     services: view.omitted.services + view.services.length - services.length,
@@ -228,7 +242,7 @@ export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
   return new TextEncoder().encode(
     JSON.stringify({
       ...timed,
-      view: { ...view, neighbours, nodes, services, levers, calls, omittedCalls, omitted },
+      view: { ...view, neighbours, nodes, services, levers, calls, omittedCalls, pubsubs, omitted },
     }),
   )
 }

@@ -13,6 +13,7 @@ const COMMANDS = [
   'history',
   'watch',
   'events',
+  'pubsubs',
   'drain',
   'metrics',
   'levers',

@@ -6,6 +6,7 @@ import { openConsole } from '../../src/console/index.ts'
 import { promRegistryOf } from '../../src/console/server/metrics-text.ts'
 import { serveHttp, type HttpServerOptions } from '../../src/http/index.ts'
 import { createRegistry, type CreateRegistryOptions, type Registry } from '../../src/index.ts'
+import { createPubSub, type PubSub } from '../../src/pubsub/index.ts'
 import { serve } from '../processes/child-protocol.ts'
 import { callForever, marks, SERVICE, traceRegistry, type Mark } from './trace.ts'
 
@@ -25,6 +26,8 @@ export interface Offer {
 const HOUR_MS = 3_600_000
 
 let registry: Registry
+let pubsub: PubSub
+let publisher: NodeJS.Timeout | undefined
 let isBroken = false
 let blocker: NodeJS.Timeout | undefined
 
@@ -73,6 +76,17 @@ const commands = {
     clearInterval(blocker)
     if (ms > 0)
       blocker = setInterval(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms), ms + 500)
+  },
+
+  async joinPubSub(): Promise<void> {
+    pubsub = createPubSub(registry, { name: 'chat', maxQueueBytes: 1_400_000 })
+    await pubsub.whenReady()
+  },
+
+  /** Starts or ends a stream of 200 KB a second. That fills the queue of a member in 7 s. */
+  publish(isOn: boolean): void {
+    clearInterval(publisher)
+    if (isOn) publisher = setInterval(() => pubsub.publish('room', new Uint8Array(20_000)), 100)
   },
 
   unregister(name: string): void {

@@ -50,6 +50,23 @@ const view: View = {
   levers: [{ id: '5d41402a', effect: 'Mail is out of service', reason: 'test', leftMs: 900 }],
   calls: [{ service: 'Web', version: '1.0.0', calls: 9, failures: 1, abandoned: 0, failing: false }],
   omittedCalls: 0,
+  pubsubs: {
+    names: [{ name: 'chat', lost: 2, sockets: 1, streams: 0 }],
+    links: [
+      {
+        name: 'chat',
+        node: 'a',
+        waiting: 3,
+        waitingBytes: 90,
+        behindMs: 6_000,
+        behind: true,
+        dropped: 1,
+        way: 'socket',
+      },
+    ],
+    omittedLinks: 0,
+    losses: [{ name: 'chat', node: 'a', side: 'sender', reason: 'overflow', count: 1, forMs: 0, agoMs: 70 }],
+  },
   omitted: { nodes: 0, services: 0, levers: 0 },
 }
 

@@ -15,6 +15,7 @@ const FAILED_CALLS: Record<string, object> = {
   'disk-full': { failed: 0 },
   'split-brain': { failed: 0 },
   overload: { failed: 0 },
+  'lost-messages': { failed: 0 },
   'flapping-node': { failed: 0 },
 }
 

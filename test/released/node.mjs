@@ -29,6 +29,7 @@ const commands = {
     }).id,
   release: (id) => void registry.levers.release(id),
   examine: async () => (await registry.examine()).unanswered,
+  joinPubSub: async (name) => void (await import('rollcall/pubsub')).createPubSub(registry, { name }),
   close: () => registry.close(),
 }
 

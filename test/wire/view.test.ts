@@ -13,6 +13,7 @@ test.each([
   ['a negative time', '"silentMs":9', '"silentMs":-9'],
   ['an infinite number', '"revision":4', '"revision":1e999'],
   ['a text for a flag', '"frozen":false', '"frozen":"no"'],
+  ['a control character in the name of a pubsub', '"name":"chat"', '"name":"\\u001b[2J"'],
   ['a missing field', '"isolated":false,', ''],
   ['too many secrets', '["12ab"]', JSON.stringify(Array<string>(9).fill('12ab'))],
 ])('a view with %s is invalid', (_, from, to) => {

@@ -67,6 +67,7 @@ const ROUTES: Readonly<Partial<Record<CommandName, Route | string>>> = {
     request: ({ id }) => ({ method: 'DELETE', path: `/v1/levers/${encodeURIComponent(String(id))}` }),
   },
   doctor: { request: (query) => ({ path: '/v1/cluster', query }) },
+  pubsubs: { request: (query) => ({ path: '/v1/pubsubs', query }), list: 'pubsubs' },
   metrics: { request: () => ({ path: '/metrics' }), type: 'text/plain' },
   topics: 'Run it on the machine of the process',
   list: 'Run it on the machine of the process',

@@ -45,6 +45,12 @@ const ENTRIES: Readonly<Record<string, Entry>> = {
     'It takes the option timeoutMs. Inside other code, await it.',
     'await examine() does the same.',
   ],
+  pubsubs: [
+    "pubsubs(), pubsubs('X')",
+    'the members and losses of each pubsub',
+    'With a name, it also lists each pair of members and the way that it uses.',
+    'It asks all nodes. Inside other code, await it.',
+  ],
   drain: [
     "drain(), drain('X')",
     'remove services without interrupting calls',

@@ -76,6 +76,10 @@ const COMMANDS = {
     fields: ['timeoutMs'],
     run: async (registry, { timeoutMs }, signal) => [await registry.examine({ timeoutMs, signal })],
   }),
+  pubsubs: ofRegistry({
+    fields: ['name', 'timeoutMs'],
+    run: (registry, { name, timeoutMs }, signal) => registry.pubsubs(name, { timeoutMs, signal }),
+  }),
   metrics: { fields: [], run: async (subject) => [await printMetrics(subject)] },
 } as const satisfies Readonly<Record<string, Command<Subject>>>
 

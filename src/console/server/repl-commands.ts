@@ -24,6 +24,7 @@ import { systemClock } from '../../base/time/system.ts'
 import { readMoment } from '../moment.ts'
 import { entriesIn, isRegistry, topicsOf, trackerOf, type Subject } from '../subject.ts'
 import { viewEntries, viewTopics } from '../output/entries.ts'
+import { viewPubSubs } from '../output/pubsubs.ts'
 import { viewHistory, viewPastLookup } from '../output/journal.ts'
 import {
   printSnapshot,
@@ -178,6 +179,10 @@ export class ReplCommands {
       release: (id: string) => viewLever(registry.levers.release(id), output.width),
       examine,
       doctor: (options?: ExamineOptions) => this.#slow(examine(options)),
+      pubsubs: (name?: string, options?: ExamineOptions) =>
+        this.#slow(
+          registry.pubsubs(name, options).then((list) => viewPubSubs(list, output.width, name !== undefined)),
+        ),
       drain: (name?: string, times: DrainTimes = {}) =>
         this.#slow(
           drainOf(registry, name, times).then((instances) => viewServices(instances, [], output.width)),

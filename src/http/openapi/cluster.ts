@@ -1,7 +1,7 @@
 import { FINDING_CODES } from '../../registry/operations/doctor/types.ts'
 import { jsonResponse, queryParameter, readOperation } from './operations.ts'
 import { count, flag, head, listOf, ms, object, oneOf, orNull, text } from './schemas.ts'
-import type { Operation } from './types.ts'
+import type { Operation, Parameter } from './types.ts'
 
 const options = object({
   broadcastPeriodMs: ms,
@@ -42,6 +42,25 @@ const viewedService = object({
   unavailableMs: orNull(ms),
 })
 
+const link = {
+  node: text,
+  waiting: count,
+  waitingBytes: count,
+  behindMs: ms,
+  behind: flag,
+  dropped: count,
+  way: orNull({ ...text, description: 'socket or stream.' }),
+}
+
+const viewedPubSubs = object({
+  names: listOf(object({ name: text, lost: count, sockets: count, streams: count })),
+  links: listOf(object({ name: text, ...link })),
+  omittedLinks: count,
+  losses: listOf(
+    object({ name: text, node: orNull(text), side: text, reason: text, count, forMs: ms, agoMs: ms }),
+  ),
+})
+
 const view = object(
   {
     id: text,
@@ -70,11 +89,12 @@ const view = object(
       }),
     ),
     omittedCalls: count,
+    pubsubs: viewedPubSubs,
     omitted: object({ nodes: count, services: count, levers: count }),
     clockOffsetMs: { type: 'number' },
     roundTripMs: ms,
   },
-  ['administrators'],
+  ['administrators', 'pubsubs'],
 )
 
 const finding = object(
@@ -92,17 +112,14 @@ const finding = object(
   ['service', 'runbook'],
 )
 
+const timeoutParameter = (description: string): Parameter =>
+  queryParameter('timeoutMs', description, { type: 'number', minimum: 1_000, maximum: 600_000 })
+
 /** `GET /v1/cluster` */
 export const EXAMINE: Operation = readOperation(
   'cluster',
   'Asks all nodes what they believe, and lists what is wrong.',
-  [
-    queryParameter('timeoutMs', 'Longest time for the examination. Default: 10,000 or more.', {
-      type: 'number',
-      minimum: 1_000,
-      maximum: 600_000,
-    }),
-  ],
+  [timeoutParameter('Longest time for the examination. Default: 10,000 or more.')],
   {
     '200': jsonResponse(
       'The gravest finding comes first. The first view is that of this node.',
@@ -117,4 +134,38 @@ export const EXAMINE: Operation = readOperation(
       }),
     ),
   },
+)
+
+const member = object({
+  node: text,
+  nodeName: text,
+  publishOnly: flag,
+  unknown: orNull({ ...text, description: 'Why the member told no figures.' }),
+  behind: flag,
+  waiting: orNull(count),
+  waitingBytes: orNull(count),
+  behindMs: orNull(ms),
+  dropped: orNull(count),
+  lost: orNull(count),
+  sockets: orNull(count),
+  streams: orNull(count),
+  senders: listOf(object(link)),
+})
+
+const pubsub = object({
+  name: text,
+  members: listOf(member),
+  complete: { ...flag, description: 'False: the sums may be too low.' },
+  losses: listOf(object({ node: text, reason: text, count, agoMs: ms, text })),
+})
+
+/** `GET /v1/pubsubs` */
+export const PUBSUBS: Operation = readOperation(
+  'pubsubs',
+  'Lists the members of each pubsub, and their losses.',
+  [
+    queryParameter('name', 'Returns only the pubsub with this name.'),
+    timeoutParameter('Longest wait for the nodes. Default: 3,333 or more.'),
+  ],
+  { '200': jsonResponse('A figure is null if no node told it.', object({ pubsubs: listOf(pubsub) })) },
 )

@@ -16,6 +16,8 @@ const records = listOf(
       service: text,
       instance: text,
       version: text,
+      pubsub: text,
+      count,
       node: text,
       nodeName: text,
       from: text,
@@ -24,7 +26,7 @@ const records = listOf(
       silentMs: count,
       text,
     },
-    ['service', 'instance', 'version', 'from', 'to', 'reason', 'silentMs'],
+    ['service', 'instance', 'version', 'pubsub', 'count', 'from', 'to', 'reason', 'silentMs'],
   ),
 )
 

@@ -1,7 +1,7 @@
 import { BALANCES } from '../../registry/lookup/query.ts'
 import { EXPLAIN_REASONS } from '../requests/explain-reasons.ts'
 import { LIBRARY_VERSION } from '../../base/version.ts'
-import { EXAMINE } from './cluster.ts'
+import { EXAMINE, PUBSUBS } from './cluster.ts'
 import { LEVER_PATHS } from './lever-paths.ts'
 import { journalPaths } from './journal-paths.ts'
 import {
@@ -214,6 +214,7 @@ export const OPENAPI: OpenApi = {
       }),
     },
     '/v1/cluster': { get: EXAMINE },
+    '/v1/pubsubs': { get: PUBSUBS },
     '/v1/watch/{name}': {
       get: readOperation(
         'watch',

@@ -4,7 +4,7 @@ import type { NodeInfo } from '../../tracker/types.ts'
 import type { TrackerDiagnostics } from '../../tracker/diagnostics/diagnostics.ts'
 import type { JournalRecord } from '../../registry/operations/journal/types.ts'
 import type { Lever } from '../../registry/api/levers.ts'
-import type { Examination } from '../../registry/operations/doctor/types.ts'
+import type { Examination, PubSubStatus } from '../../registry/operations/doctor/types.ts'
 import { hostAndPort } from './format.ts'
 import { parseJson } from './parse-json.ts'
 import { ReadError } from './read-error.ts'
@@ -41,6 +41,12 @@ export class Api {
   examine(timeoutMs?: number): Promise<Examination> {
     const search = timeoutMs === undefined ? '' : `?timeoutMs=${timeoutMs}`
     return this.#read(`cluster${search}`, EXAMINE_TIMEOUT_MS)
+  }
+
+  /** Asks every node. '': all pubsubs. */
+  async pubsubs(name: string): Promise<readonly PubSubStatus[]> {
+    const path = `pubsubs${name && `?name=${encodeURIComponent(name)}`}`
+    return (await this.#read<{ readonly pubsubs: readonly PubSubStatus[] }>(path, EXAMINE_TIMEOUT_MS)).pubsubs
   }
 
   /** The newest records of a service since a time in ms since the epoch, oldest first. */

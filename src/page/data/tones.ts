@@ -37,6 +37,8 @@ const EVENTS: ReadonlyMap<string, Tone> = new Map<string, Tone>([
   ['problem', 'warn'],
   ['degraded', 'warn'],
   ['isolated', 'warn'],
+  ['messages_dropped', 'bad'],
+  ['messages_lost', 'bad'],
   ['restored', 'good'],
   ['isolation_ended', 'good'],
 ])

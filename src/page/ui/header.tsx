@@ -4,8 +4,8 @@ import { hrefOf } from '../data/route.ts'
 import type { PageState } from '../data/store.ts'
 import { Copy } from './parts.tsx'
 
-/** The views in the order of their tabs. The keys 1 to 5 open them. */
-export const TABS = ['Services', 'Nodes', 'Cluster', 'Levers', 'Events'] as const
+/** The views in the order of their tabs. The keys 1 to 6 open them. */
+export const TABS = ['Services', 'Nodes', 'Cluster', 'Levers', 'Events', 'Pubsubs'] as const
 
 /** The tabs, and whether the page is up to date. `alerts`: by tab, the number of things that need attention. */
 export function Header({

@@ -123,7 +123,7 @@ export interface PubSubDiagnostics {
   readonly received: number
   /** Known to have missed this node. What a killed sender still had cannot be counted. */
   readonly lost: number
-  /** Given up here for a member that was slow or down. A message counts for each such member. */
+  /** Given up here, such as for a member that was slow or down. A message counts for each member that it was for. */
   readonly dropped: number
   /** Number of `gap` events. */
   readonly gaps: number

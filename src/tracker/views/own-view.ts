@@ -4,7 +4,7 @@ import { sha256 } from '../../wire/hash.ts'
 import { MAX_LISTED } from '../../wire/view.ts'
 import type { NodeDiagnostics, TrackerDiagnostics } from '../diagnostics/diagnostics.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
-import type { ServicesView, View, ViewedNode, ViewedOptions } from './types.ts'
+import type { ServicesView, View, ViewedNode, ViewedOptions, ViewedPubSubs } from './types.ts'
 
 const MAX_CALL_ROWS = 100
 
@@ -14,6 +14,7 @@ export interface ViewSources {
   readonly isolated: boolean
   readonly dials: ReadonlyMap<NodeId, string>
   readonly services: ServicesView
+  readonly pubsubs: ViewedPubSubs
 }
 
 /** The view of this node. Cost: proportional to the number of known nodes. */
@@ -39,6 +40,7 @@ export function ownView(options: ResolvedTrackerOptions, sources: ViewSources): 
     ...((administrators?.length ?? 0) <= MAX_LISTED && { administrators }),
     calls: calls.slice(0, MAX_CALL_ROWS),
     omittedCalls: Math.max(0, calls.length - MAX_CALL_ROWS),
+    pubsubs: sources.pubsubs,
     omitted: { nodes: 0, services: omitted, levers: 0 },
   }
 }

@@ -10,6 +10,7 @@ export type {
   ViewedOptions,
   ViewedService,
 } from '../../wire/view.ts'
+export { hasFigures, type ViewedLoss, type ViewedPubSubs } from '../../wire/view-pubsubs.ts'
 
 /** The view of one node, and what the asking node measured. */
 export interface ExaminedNode extends View {

@@ -4,11 +4,13 @@ import { decodeView, encodeView } from '../../wire/view.ts'
 import type { TrackerDiagnostics } from '../diagnostics/diagnostics.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Channel } from '../ports.ts'
+import type { PubSubPort } from '../pubsub-port.ts'
 import type { NodeInfo, Report } from '../types.ts'
 import { AddressChecks } from './address-checks.ts'
 import { askView } from './ask-view.ts'
 import { Deadlines } from './deadlines.ts'
 import { ownView } from './own-view.ts'
+import { PubSubFigures } from './pubsub-figures.ts'
 import type { ExaminedNode, NoAnswerReason, ServicesView, Survey, UnansweredNode, View } from './types.ts'
 import { ViewSearch } from './view-search.ts'
 import { ViewServer } from './view-server.ts'
@@ -30,6 +32,7 @@ export interface ViewsPorts {
   readonly isIsolated: () => boolean
   /** This node first, then all known nodes. */
   readonly nodes: () => readonly NodeInfo[]
+  readonly pubsub: PubSubPort
   readonly report: Report
 }
 
@@ -41,6 +44,7 @@ export class Views {
   readonly #ports: ViewsPorts
   readonly #server: ViewServer
   readonly #addressChecks: AddressChecks
+  readonly #pubsubs: PubSubFigures
   #services = (): Promise<ServicesView> =>
     Promise.resolve({ frozen: false, services: [], levers: [], calls: [], omitted: 0, administrators: null })
 
@@ -49,6 +53,7 @@ export class Views {
     this.#ports = ports
     this.deadlines = new Deadlines(options.clock)
     this.#addressChecks = new AddressChecks(options, this.deadlines)
+    this.#pubsubs = new PubSubFigures(ports.pubsub, options.clock)
     this.#server = new ViewServer(options, this.deadlines, () => this.#ownView(), ports.report)
   }
 
@@ -125,11 +130,12 @@ export class Views {
       isolated: isIsolated(),
       dials,
       services,
+      pubsubs: this.#pubsubs.view(this.#options.transport.id, this.#options.broadcastPeriodMs),
     })
   }
 }
 
 const isDead = ({ reason }: NodeInfo): boolean => reason === 'refused' || reason === 'replaced'
 
-const byName = (a: { readonly name: string }, b: { readonly name: string }): number =>
+export const byName = (a: { readonly name: string }, b: { readonly name: string }): number =>
   Number(a.name > b.name) - Number(a.name < b.name)

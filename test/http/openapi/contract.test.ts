@@ -70,7 +70,7 @@ async function sendEach(
 
 describe('every documented status occurs, with the documented body', () => {
   test('2xx, 404 and 409', async () => {
-    await withHandler(async ({ send, registry }) => {
+    await withHandler(async ({ send, registry, net }) => {
       for (const line of ['renew', 'drain'].map((verb) => `POST /v1/registrations/mail/${verb}`)) {
         expect((await send(line, { headers: writer })).status).toBe(404)
       }
@@ -82,7 +82,7 @@ describe('every documented status occurs, with the documented body', () => {
       for (const { line } of operations) {
         const body = line.startsWith('PUT') ? MAIL : line.includes('discovery') ? DISCOVERY : undefined
         if (!line.startsWith('DELETE') && line !== 'POST /v1/levers')
-          expect((await send(line, { headers: writer, body })).status).toBeLessThan(300)
+          expect((await net.settle(send(line, { headers: writer, body }))).status).toBeLessThan(300)
       }
       expect((await send('POST /v1/levers', { headers: admin, body: LEVER })).status).toBe(201)
       const release = `DELETE /v1/levers/${registry.levers.list()[0]?.id}`

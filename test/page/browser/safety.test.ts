@@ -1,5 +1,7 @@
 import axe from 'axe-core'
 import { expect, test } from 'vitest'
+import { createPubSub } from '../../../src/pubsub/index.ts'
+import { reportLoss } from '../../registry/operations/journal/report-loss.ts'
 import { describePage, HOSTILE } from './page-fixture.ts'
 import { waitFor } from '../../support/wait-for.ts'
 
@@ -143,6 +145,8 @@ describePage('the page is safe and accessible', (fixture) => {
       other.register({ name: 'Mail', version: '1.0.0', state, reason: 'so' })
     }
     hub.levers.pull({ kind: 'ignore-probe', service: long, reason: 'a test', forMs: 600_000 })
+    for (const registry of [hub, other]) await createPubSub(registry, { name: 'chat' }).whenReady()
+    reportLoss(other, { name: long.slice(0, 64), side: 'receiver' })
     await driver.page.evaluate(axe.source)
     const check = async (shown: string): Promise<void> => {
       await driver.page.locator(shown).first().waitFor()
@@ -159,6 +163,8 @@ describePage('the page is safe and accessible', (fixture) => {
       [`#/nodes/${encodeURIComponent(other.tracker.id)}`, 'other', '[aria-label="Who believes what"]'],
       ['#/cluster', 'Cluster', '.finding'],
       ['#/events', 'Events', '#events li'],
+      ['#/pubsubs', 'Pubsubs', '[aria-label="Losses"]'],
+      ['#/pubsubs/chat', 'chat', '[aria-label="Pairs"]'],
     ] as const) {
       await driver.go(hash, title)
       await check(shown)

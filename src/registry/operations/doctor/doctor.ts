@@ -7,14 +7,16 @@ import { checkGiven, checkSignal } from '../../../base/checks.ts'
 import { checkOptions } from '../../../base/validation.ts'
 import { freeze } from '../../../tracker/diagnostics/diagnostics.ts'
 import { viewOfLever } from '../../api/describe-lever.ts'
+import { checkName } from '../../lookup/query.ts'
 import type { OutlierRules } from '../../balance/outlier.ts'
 import type { Blame } from '../../observers/blame/blame.ts'
 import type { LeverDesk } from '../levers/lever-desk.ts'
 import { findProblems } from './findings.ts'
-import { pauseMsOf, type Observation } from './look.ts'
+import { Look, pauseMsOf, type Observation } from './look.ts'
 import { instancesOf, ownFacts } from './own-facts.ts'
+import { pubsubsOf } from './pubsubs.ts'
 import { ServiceCounts } from './service-counts.ts'
-import type { Examination, ExamineOptions } from './types.ts'
+import type { Examination, ExamineOptions, PubSubStatus } from './types.ts'
 import { LostAddresses } from '../../observers/lost-addresses.ts'
 import type { Line } from '../../stages/line.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'
@@ -32,7 +34,10 @@ const MAX_RUNNING = 4
 /** Time between the starts of two examinations. Other nodes would refuse more requests. */
 const SPACING_MS = 500
 
-export interface DoctorParts extends Pick<RegistryNode, 'tracker' | 'clock' | 'nodeInfo' | 'views'> {
+export interface DoctorParts extends Pick<
+  RegistryNode,
+  'tracker' | 'clock' | 'nodeInfo' | 'views' | 'pubsub'
+> {
   readonly index: ServiceIndex
   readonly line: Pick<Line, 'frozen'>
   readonly unavailable: UnavailableServices
@@ -61,11 +66,13 @@ export class Doctor {
   readonly #tracker: Tracker
   readonly #clock: Clock
   readonly #views: RegistryNode['views']
+  readonly #pubsub: RegistryNode['pubsub']
   readonly #index: ServiceIndex
   readonly #lost: LostAddresses
   readonly #safeRollouts: boolean
   /** By timeout. Callers with the same timeout share one examination. */
   readonly #running = new Map<number, Promise<Examination>>()
+  readonly #runningForPubSubs = new Map<number, Promise<readonly PubSubStatus[]>>()
   #startedAt = -Infinity
 
   constructor(parts: DoctorParts) {
@@ -86,6 +93,7 @@ export class Doctor {
     this.#tracker = tracker
     this.#clock = clock
     this.#views = views
+    this.#pubsub = parts.pubsub
     this.#index = index
     this.#safeRollouts = outliers.safeRollouts
     this.#lost = new LostAddresses(parts)
@@ -93,14 +101,39 @@ export class Doctor {
   }
 
   /** See `Registry.examine`. */
-  async examine(options: ExamineOptions): Promise<Examination> {
+  examine(options: ExamineOptions): Promise<Examination> {
+    return this.#share(this.#running, options, 1, (timeoutMs) => this.#run(timeoutMs))
+  }
+
+  /** See `Registry.pubsubs`. */
+  async pubsubs(name: string | undefined, options: ExamineOptions): Promise<readonly PubSubStatus[]> {
+    if (name !== undefined) checkName('The name of the pubsub', name)
+    const all = await this.#share(this.#runningForPubSubs, options, 1 / 3, async (timeoutMs) => {
+      const leftMs = await this.#takeTurn(timeoutMs)
+      const look = new Look(await this.#survey(leftMs()))
+      return freeze(pubsubsOf(look, this.#tracker.nodes(), (node) => this.#pubsub.endsOf(node)))
+    })
+    return name === undefined ? all : Object.freeze(all.filter((pubsub) => pubsub.name === name))
+  }
+
+  /** Joins the run with the same timeout, or starts one. `share`: the part of the default timeout that a run needs. */
+  async #share<Result>(
+    running: Map<number, Promise<Result>>,
+    options: ExamineOptions,
+    share: number,
+    run: (timeoutMs: number) => Promise<Result>,
+  ): Promise<Result> {
     checkOptions(options, ['timeoutMs', 'signal'])
     checkGiven('timeoutMs', options.timeoutMs, timeoutFault)
     checkSignal(options.signal)
-    const { timeoutMs = this.#defaultTimeoutMs(), signal } = options
+    const { timeoutMs = share * this.#defaultTimeoutMs(), signal } = options
     signal?.throwIfAborted()
-    const examination = this.#running.get(timeoutMs) ?? this.#start(timeoutMs)
-    return await (signal === undefined ? examination : unlessAborted(examination, signal))
+    const result = running.getOrInsertComputed(timeoutMs, () => {
+      if (running.size < MAX_RUNNING) return run(timeoutMs).finally(() => running.delete(timeoutMs))
+      const message = `${MAX_RUNNING} examinations with other timeouts are running: try again later`
+      throw new RollcallError('ROLLCALL_LIMIT_EXCEEDED', message)
+    })
+    return await (signal === undefined ? result : unlessAborted(result, signal))
   }
 
   #defaultTimeoutMs(): number {
@@ -112,25 +145,19 @@ export class Doctor {
     return Math.min(MAX_TIMEOUT_MS, Math.max(DEFAULT_TIMEOUT_MS, forPeriods, forNodes))
   }
 
-  #start(timeoutMs: number): Promise<Examination> {
-    if (this.#running.size === MAX_RUNNING) {
-      const message = `${MAX_RUNNING} examinations with other timeouts are running: try again later`
-      throw new RollcallError('ROLLCALL_LIMIT_EXCEEDED', message)
-    }
-    const examination = this.#run(timeoutMs).finally(() => this.#running.delete(timeoutMs))
-    this.#running.set(timeoutMs, examination)
-    return examination
+  /** Waits until other nodes take a further request. Resolves with a function that tells the time that is left. */
+  async #takeTurn(timeoutMs: number): Promise<() => number> {
+    const calledAt = this.#clock.now()
+    this.#startedAt = Math.max(calledAt, Math.min(this.#startedAt + SPACING_MS, calledAt + timeoutMs / 2))
+    if (this.#startedAt > calledAt) await this.#views.deadlines.wait(this.#startedAt - calledAt)
+    return () => calledAt + timeoutMs - this.#clock.now()
   }
 
   async #run(timeoutMs: number): Promise<Examination> {
-    const clock = this.#clock
     const { id, name } = this.#tracker
     const views = this.#views
-    const [at, calledAt] = [clock.wallNow(), clock.now()]
-    const leftMs = (): number => calledAt + timeoutMs - clock.now()
-    this.#startedAt = Math.max(calledAt, Math.min(this.#startedAt + SPACING_MS, calledAt + timeoutMs / 2))
-    if (this.#startedAt > calledAt) await views.deadlines.wait(this.#startedAt - calledAt)
-
+    const at = this.#clock.wallNow()
+    const leftMs = await this.#takeTurn(timeoutMs)
     const pauseMs = pauseMsOf(views.periods)
     const canRepeat = leftMs() >= pauseMs + 2 * MIN_SURVEY_MS
     const first = await this.#survey(canRepeat ? (leftMs() - pauseMs) / 2 : leftMs())
@@ -142,7 +169,7 @@ export class Doctor {
       survey = await this.#survey(Math.max(0, leftMs()))
       findings = findProblems(first, survey)
     }
-    const tookMs = Math.round(clock.now() - calledAt)
+    const tookMs = Math.round(timeoutMs - leftMs())
     const confirmed = canRepeat || !isSuspect
     return freeze({ at, by: { id, name }, tookMs, ...withLabels(survey), findings, confirmed })
   }

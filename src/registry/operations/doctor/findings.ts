@@ -3,6 +3,7 @@ import { LINK_CHECKS } from './link-checks.ts'
 import { Look, type Observation } from './look.ts'
 import { NODE_CHECKS } from './node-checks.ts'
 import { OWN_CHECKS } from './own-checks.ts'
+import { PUBSUB_CHECKS } from './pubsub-checks.ts'
 import { REPLICA_CHECKS } from './replica-checks.ts'
 import { SETUP_CHECKS } from './setup-checks.ts'
 import { FINDING_CODES, type Finding, type FindingCode, type Severity } from './types.ts'
@@ -14,6 +15,7 @@ const CHECKS = [
   ...SETUP_CHECKS,
   ...OWN_CHECKS,
   ...CALL_CHECKS,
+  ...PUBSUB_CHECKS,
 ]
 const SEVERITIES: readonly Severity[] = ['critical', 'warning', 'info']
 /** A silent node may be the cause of the other findings of its severity. */

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../core/frame.ts'
-import type { ExaminedNode, UnansweredNode } from '../../../tracker/views/types.ts'
+import type { ExaminedNode, UnansweredNode, ViewedPubSubs } from '../../../tracker/views/types.ts'
 
 export type {
   ExaminedNode,
@@ -10,6 +10,7 @@ export type {
   ViewedLever,
   ViewedNode,
   ViewedOptions,
+  ViewedPubSubs,
   ViewedService,
 } from '../../../tracker/views/types.ts'
 
@@ -70,6 +71,14 @@ export const FINDING_CODES = [
   'one-way-link',
   /** Severity: critical. Two members of a pubsub cannot connect in either direction, so no message passes between them. */
   'pubsub-unreachable',
+  /** Severity: warning. Messages wait too long for a member, by default over 5 s. */
+  'pubsub-behind',
+  /**
+   * Severity: warning or info. Messages were lost in the last 10 minutes.
+   *
+   * It is only `info` if there were only gaps of unknown size, as after the kill of a sender.
+   */
+  'pubsub-losses',
   /** Severity: warning. The lookups of a node are frozen. */
   'node-frozen',
   /** Severity: warning. A tick of a node was at least 1 s late, within its last 64 ticks. */
@@ -128,11 +137,57 @@ export interface Examination {
   readonly confirmed: boolean
 }
 
-/** Options of `registry.examine`. */
+/** A member of a pubsub. A figure is null if no node told it. */
+export interface PubSubMember {
+  readonly node: NodeId
+  readonly nodeName: string
+  readonly publishOnly: boolean
+  /** Why it told no figures, for people. Null if it did. The senders may still tell what waits for it. */
+  readonly unknown: string | null
+  /** Whether a message has waited for over 5 s, and over three broadcast periods. */
+  readonly behind: boolean
+  /** Messages that it has not confirmed, of all senders. */
+  readonly waiting: number | null
+  readonly waitingBytes: number | null
+  /** How long the oldest of them has waited. */
+  readonly behindMs: number | null
+  /** Messages that the present senders have given up for it. */
+  readonly dropped: number | null
+  /** Messages that it knows it has missed, since the start of its node. Dropped ones count here too, once it has noticed. */
+  readonly lost: number | null
+  /** Number of members with which it has a TLS socket of their own. */
+  readonly sockets: number | null
+  /** Number of members with which it has a stream of libp2p. */
+  readonly streams: number | null
+  /** What each sender tells of it. With thousands of pairs, each sender leaves out its healthiest ones. */
+  readonly senders: readonly Omit<ViewedPubSubs['links'][number], 'name'>[]
+}
+
+/** One name of a pubsub, in the whole cluster. Frozen data that JSON can hold. */
+export interface PubSubStatus {
+  readonly name: string
+  /** By the name of the node. */
+  readonly members: readonly PubSubMember[]
+  /** False if a member told no figures, or only its worst. Then the sums may be too low. */
+  readonly complete: boolean
+  /** The 20 largest losses of the last 10 minutes. The sender and the receiver each tell of a loss. */
+  readonly losses: readonly {
+    /** The node that tells of it. */
+    readonly node: NodeId
+    readonly reason: string
+    /** 0: a gap of unknown size. */
+    readonly count: number
+    readonly agoMs: number
+    /** The loss in words. It contains names that other nodes chose. */
+    readonly text: string
+  }[]
+}
+
+/** Options of `registry.examine` and `registry.pubsubs`. */
 export interface ExamineOptions {
   /**
    * Longest time for the whole examination: 1,000 to 600,000 ms. Default: 10,000, and more for long broadcast periods or
-   * large clusters.
+   * large clusters. `pubsubs` asks only once, and its default is a third of that.
    */
   readonly timeoutMs?: number | undefined
   /** Ends the wait for the result. */

@@ -7,6 +7,7 @@ import {
   recordOfChange,
   recordOfDegraded,
   recordOfLever,
+  recordOfLoss,
   recordOfOutlier,
   recordOfProbe,
   recordOfVerdict,
@@ -97,6 +98,8 @@ export function recordsOf(item: Step | Note, selection: Selection): LazyRecord[]
       const name = serviceOf(item)
       return (name === undefined ? hasGeneral : isWanted(name)) ? [() => recordOfLever(item)] : []
     }
+    case 'loss':
+      return service === undefined ? [() => recordOfLoss(item)] : []
     case 'degraded':
     case 'restored':
       return hasGeneral ? [() => recordOfDegraded(item)] : []

@@ -1,4 +1,6 @@
 import type { RegistryNode } from '../../api/node.ts'
+import type { PubSubLoss } from '../../../tracker/pubsub-port.ts'
+import { LossRuns, type LossRun } from '../../../tracker/views/loss-runs.ts'
 import type { NodeInfo } from '../../../tracker/types.ts'
 import { incarnationOf, instanceId, ownerOf } from '../../definition/instance.ts'
 import type { ProbeRun } from '../../health/types.ts'
@@ -12,8 +14,12 @@ import type { Observer, Step as IndexStep } from '../../state/steps.ts'
 
 /** Notes have their own part of the memory. So many changes of services cannot push them out, nor the reverse. */
 const NOTE_SHARE = 1 / 4
+/** Losses of messages have this part of the share of notes. So they cannot push out the verdicts that explain them. */
+const LOSS_SHARE = 1 / 4
+/** A loss that goes on gets one record in this time. */
+const LOSS_RECORD_MS = 60_000
 
-export interface JournalPorts extends Pick<RegistryNode, 'tracker' | 'clock' | 'nodeInfo'> {
+export interface JournalPorts extends Pick<RegistryNode, 'tracker' | 'clock' | 'nodeInfo' | 'pubsub'> {
   readonly index: ServiceIndex
   readonly maxJournalBytes: number
 }
@@ -25,7 +31,7 @@ interface VerdictEvent {
 }
 
 /**
- * Keeps the last steps of what lookups see, and the last verdicts and levers. It makes one object for each diff, none for
+ * Keeps the last steps of what lookups see, and the last verdicts, levers and losses. It makes one object for each diff, none for
  * an entry, and no text. `history.ts` and `why.ts` read it.
  *
  * With the default size, it holds about 3,600 single changes of a service with an address and no metadata. If one step is
@@ -35,6 +41,7 @@ export class Journal implements Observer {
   readonly #ports: JournalPorts
   readonly #steps: BoundedLog<Step>
   readonly #notes: BoundedLog<Note>
+  readonly #losses: BoundedLog<Note>
   #horizon: Pick<Stamp, 'at' | 'revision'>
   #order = 0
   #unfollow: () => void = () => undefined
@@ -43,7 +50,8 @@ export class Journal implements Observer {
     const { maxJournalBytes, clock } = ports
     this.#ports = ports
     this.#horizon = { at: clock.wallNow(), revision: 0 }
-    this.#notes = new BoundedLog(maxJournalBytes * NOTE_SHARE)
+    this.#notes = new BoundedLog(maxJournalBytes * NOTE_SHARE * (1 - LOSS_SHARE))
+    this.#losses = new BoundedLog(maxJournalBytes * NOTE_SHARE * LOSS_SHARE)
     this.#steps = new BoundedLog(maxJournalBytes * (1 - NOTE_SHARE), ({ at, revision }) => {
       this.#horizon = { at, revision }
     })
@@ -59,20 +67,24 @@ export class Journal implements Observer {
     return this.#steps.list()
   }
 
-  /** A new list, oldest first. */
+  /** A new list. `inOrder` sorts it. */
   notes(): Note[] {
-    return this.#notes.list()
+    return [...this.#notes.list(), ...this.#losses.list()]
   }
 
-  /** Keeps the verdicts of the tracker, until `stop`. */
+  /** Keeps the verdicts of the tracker and the losses of its pubsubs, until `stop`. */
   start(): void {
-    const { tracker } = this.#ports
+    const { tracker, pubsub, clock } = this.#ports
+    const runs = new LossRuns(clock, ({ firstAt }) => firstAt + LOSS_RECORD_MS)
+    const onLoss = (loss: PubSubLoss): void => this.#lost(runs.add(loss))
+    pubsub.lossListeners.add(onLoss)
     const listeners = VERDICT_EVENTS.map((kind) => {
       const listener = (event: VerdictEvent): void => this.#judged(kind, event)
       tracker.on(kind, listener)
       return { kind, listener }
     })
     this.#unfollow = () => {
+      pubsub.lossListeners.delete(onLoss)
       for (const { kind, listener } of listeners) tracker.off(kind, listener)
     }
   }
@@ -82,6 +94,7 @@ export class Journal implements Observer {
     this.#unfollow()
     this.#steps.clear()
     this.#notes.clear()
+    this.#losses.clear()
     this.#horizon = this.#stamp(0)
   }
 
@@ -159,6 +172,15 @@ export class Journal implements Observer {
     const { id: node, name: nodeName, incarnation, silentMs } = info
     const { order, at, now, revision, bytes } = this.#stamp(STEP_BYTES + nodeName.length)
     this.#notes.add({ kind, order, at, now, revision, bytes, node, nodeName, incarnation, reason, silentMs })
+  }
+
+  #lost(run: LossRun | undefined): void {
+    if (run === undefined) return
+    const { tracker, nodeInfo } = this.#ports
+    const { node = tracker.id } = run
+    const { name: nodeName = '', incarnation = 0 } = nodeInfo(node) ?? {}
+    const stamp = this.#stamp(2 * STEP_BYTES + nodeName.length)
+    this.#losses.add({ kind: 'loss', run, who: tracker.name, node, nodeName, incarnation, ...stamp })
   }
 
   #stamp(bytes: number): Stamp {

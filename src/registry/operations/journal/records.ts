@@ -4,7 +4,16 @@ import type { DegradedReason } from '../../api/events.ts'
 import { describeLever } from '../../api/describe-lever.ts'
 import { downReason } from '../../state/steps.ts'
 import type { ServiceChange } from '../../state/service-changes.ts'
-import type { DegradedStep, LeverNote, NodeVerdict, OutlierStep, ProbeNote, ServicesStep } from './steps.ts'
+import { describeLoss } from './describe-loss.ts'
+import type {
+  DegradedStep,
+  LeverNote,
+  LossNote,
+  NodeVerdict,
+  OutlierStep,
+  ProbeNote,
+  ServicesStep,
+} from './steps.ts'
 import type { JournalRecord } from './types.ts'
 
 type Details = Pick<JournalRecord, 'kind' | 'text' | 'from' | 'to' | 'reason'>
@@ -152,6 +161,21 @@ export function recordOfProbe(note: ProbeNote): JournalRecord {
     reason,
     text,
   })
+}
+
+export function recordOfLoss({
+  at,
+  revision,
+  incarnation,
+  node,
+  nodeName,
+  run,
+  who,
+}: LossNote): JournalRecord {
+  const { name: pubsub, side, reason, count, firstAt, lastAt } = run
+  const kind = side === 'sender' ? 'messages_dropped' : 'messages_lost'
+  const text = describeLoss({ ...run, forMs: lastAt - firstAt }, who, run.node && (nodeName || node))
+  return Object.freeze({ at, revision, incarnation, kind, pubsub, count, node, nodeName, reason, text })
 }
 
 /** Puts the start or the end of a lever into words. */

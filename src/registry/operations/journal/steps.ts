@@ -1,6 +1,7 @@
 import type { NodeId } from '../../../core/frame.ts'
 import { entrySizeOf } from '../../../core/heap-size.ts'
 import type { DownReason, SuspicionReason } from '../../../tracker/types.ts'
+import type { LossRun } from '../../../tracker/views/loss-runs.ts'
 import type { Lever, LeverEndReason } from '../../api/levers.ts'
 import type { Sized } from './bounded-log.ts'
 import type * as core from '../../state/steps.ts'
@@ -75,8 +76,16 @@ export interface ProbeNote extends Stamp, Subject {
   readonly reason: string
 }
 
+/** Messages were lost. The run still grows for a while. */
+export interface LossNote extends Stamp, Subject {
+  readonly kind: 'loss'
+  readonly run: LossRun
+  /** The name of this node. */
+  readonly who: string
+}
+
 /** A decision that explains steps. Lookups do not depend on it. */
-export type Note = NodeVerdict | LeverNote | ProbeNote
+export type Note = NodeVerdict | LeverNote | ProbeNote | LossNote
 
 /** A step or a verdict with its numbers, a node id and a name, bytes. */
 export const STEP_BYTES = 400

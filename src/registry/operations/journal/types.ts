@@ -21,11 +21,14 @@ export const JOURNAL_KINDS = [
   'lever_ended',
   'degraded',
   'restored',
+  'messages_dropped',
+  'messages_lost',
 ] as const
 
 /**
  * What a record is about. `outlier`: this process began to avoid an instance, because calls to it failed. `probe_failed`: a
- * probe of this process has failed `fall` times in a row while its instance was starting.
+ * probe of this process has failed `fall` times in a row while its instance was starting. `messages_dropped`: this node
+ * gave up messages that it had published. `messages_lost`: messages of another member missed this node.
  */
 export type JournalKind = (typeof JOURNAL_KINDS)[number]
 
@@ -43,7 +46,14 @@ export interface JournalRecord {
   /** Id of the instance. */
   readonly instance?: string
   readonly version?: string
-  /** The owner of the instance, the node that was judged, or the one that moved a lever. For `degraded` and `restored`: this node. */
+  /** Name of the pubsub. */
+  readonly pubsub?: string
+  /** Number of messages, or 0 if it is unknown. Equal losses of the following minute are added to it, and get no record. */
+  readonly count?: number
+  /**
+   * The owner of the instance, the node that was judged, the one that moved a lever, or the other member of a pubsub. It is this
+   * node for `degraded` and `restored`, and for a loss that concerns no member or many.
+   */
   readonly node: NodeId
   /** The name that the node had then; '' if it was not known. */
   readonly nodeName: string

@@ -1,0 +1,163 @@
+import type { VNode } from 'preact'
+import { useMemo, useState } from 'preact/hooks'
+import { noteOn, PARTIAL_SUMS, waysOf } from '../../registry/api/describe-member.ts'
+import type { PubSubMember, PubSubStatus } from '../../registry/operations/doctor/types.ts'
+import { wordMatcher } from '../data/filter.ts'
+import { counted, duration, nodeLabel, number, timeOfDay } from '../data/format.ts'
+import { fingerprintOf } from '../data/node-health.ts'
+import { hrefOf } from '../data/route.ts'
+import { FilterBar } from '../ui/filter-bar.tsx'
+import { usePage } from '../ui/page-context.ts'
+import { Empty, Link, NodeLink, Panel, Tag, ViewTitle } from '../ui/parts.tsx'
+import { Table, type Column } from '../ui/table.tsx'
+import { useRead } from '../ui/use-read.ts'
+
+type Figures = Pick<PubSubMember, 'waiting' | 'waitingBytes' | 'behindMs' | 'dropped'>
+type Member = PubSubMember & { readonly name: string }
+type Pair = PubSubMember['senders'][number] & { readonly from: string; readonly to: Member }
+
+const figure = (value: number | null): string => (value === null ? '?' : number(value))
+const loss = (count: number | null): VNode | string =>
+  count === null || count === 0 ? figure(count) : <Tag tone="bad">{number(count)}</Tag>
+const linkTo = ({ node, nodeName }: Member): VNode => <NodeLink id={node} name={nodeLabel(node, nodeName)} />
+
+const FIGURES: readonly Column<Figures>[] = [
+  { title: 'Waiting', width: '1fr', cell: ({ waiting }) => figure(waiting) },
+  { title: 'Bytes', width: '1.2fr', cell: ({ waitingBytes }) => figure(waitingBytes) },
+  { title: 'Oldest', width: '1fr', cell: ({ behindMs }) => (behindMs === null ? '?' : duration(behindMs)) },
+  { title: 'Dropped', width: '1.2fr', narrow: '1.2fr', cell: ({ dropped }) => loss(dropped) },
+]
+
+const MEMBERS: readonly Column<Member>[] = [
+  {
+    title: 'Pubsub',
+    width: '1.8fr',
+    narrow: '1fr',
+    cell: ({ name }) => <Link href={hrefOf('pubsubs', name)}>{name}</Link>,
+  },
+  { title: 'Member', width: '1.8fr', narrow: '1fr', cell: linkTo },
+  ...FIGURES,
+  { title: 'Lost', width: '1.2fr', narrow: '1.2fr', cell: ({ lost }) => loss(lost) },
+  { title: 'Ways', width: '2fr', cell: waysOf },
+  {
+    title: 'Note',
+    width: '3.6fr',
+    isSecondLine: true,
+    cell: (member) => (
+      <bdi title={noteOn(member)}>
+        {member.behind ? <Tag tone="warn">{noteOn(member)}</Tag> : noteOn(member)}
+      </bdi>
+    ),
+  },
+]
+
+const PAIRS: readonly Column<Pair>[] = [
+  {
+    title: 'From',
+    width: '2fr',
+    narrow: '1fr',
+    cell: ({ node, from }) => <NodeLink id={node} name={from} />,
+  },
+  { title: 'To', width: '2fr', narrow: '1fr', cell: ({ to }) => linkTo(to) },
+  ...FIGURES,
+  { title: 'Way', width: '1fr', narrow: '1fr', cell: ({ way }) => way ?? 'none' },
+]
+
+const rankOf = ({ behind, dropped, lost }: Member): number =>
+  2 * Number(behind) + Number(Boolean(dropped || lost))
+
+/** The members of all pubsubs, or the members and pairs of the one with this name. It asks every node, so never on a timer. */
+export function PubSubsView({ name }: { readonly name: string }): VNode {
+  const { api, nodes } = usePage()
+  const [clicks, setClicks] = useState(0)
+  const [isAsking, setAsking] = useState(false)
+  const read = async (): Promise<{ readonly pubsubs: readonly PubSubStatus[]; readonly at: number }> => {
+    setAsking(true)
+    return { pubsubs: await api.pubsubs(name).finally(() => setAsking(false)), at: Date.now() }
+  }
+  const { value, error } = useRead(read, { key: name, revision: `${clicks} ${fingerprintOf(nodes)}` })
+  return (
+    <>
+      <ViewTitle title={name || 'Pubsubs'}>
+        <p class="doctor">
+          <span role="status" class={error && !isAsking ? 'error' : 'soft'}>
+            {isAsking
+              ? 'Asking all nodes…'
+              : (error ?? (value && `The nodes answered at ${timeOfDay(value.at)}`))}
+          </span>
+          <button type="button" onClick={() => setClicks(clicks + 1)}>
+            Ask again
+          </button>
+        </p>
+      </ViewTitle>
+      {value && <Answer pubsubs={value.pubsubs} hasPairs={name !== ''} />}
+    </>
+  )
+}
+
+function Answer({
+  pubsubs,
+  hasPairs,
+}: {
+  readonly pubsubs: readonly PubSubStatus[]
+  readonly hasPairs: boolean
+}): VNode {
+  const q = usePage().route.params['q']
+  const [members, shown, pairs] = useMemo(() => {
+    const all = pubsubs.flatMap(({ name, members }) => members.map((member): Member => ({ ...member, name })))
+    const names = new Map(all.map(({ node, nodeName }) => [node, nodeName]))
+    const hasWords = wordMatcher(q)
+    const found = all
+      .filter((member) => hasWords([member.name, member.nodeName, member.node, noteOn(member)].join(' ')))
+      .sort((a, b) => rankOf(b) - rankOf(a))
+    const pairsOf = (to: Member): Pair[] =>
+      to.senders
+        .filter(({ node }) => node !== to.node)
+        .map((sender) => ({ ...sender, from: nodeLabel(sender.node, names.get(sender.node) ?? ''), to }))
+    return [all, found, hasPairs ? found.flatMap(pairsOf) : []] as const
+  }, [pubsubs, q])
+  const losses = pubsubs.flatMap((pubsub) => pubsub.losses)
+  return (
+    <>
+      <div class="panel">
+        <FilterBar
+          hint="pubsub, member, note"
+          result={`${q ? `${number(shown.length)} of ` : ''}${counted(members.length, 'member')}`}
+        />
+        <Table
+          label="Members"
+          columns={MEMBERS}
+          rows={shown}
+          keyOf={({ node, name }) => `${node} ${name}`}
+          empty={q ? 'No member matches the filter. Change it, or clear it.' : 'There is no member.'}
+        />
+        {pubsubs.some(({ complete }) => !complete) && <p class="soft">{PARTIAL_SUMS}</p>}
+      </div>
+      <Panel title="Recent losses">
+        {losses.length === 0 ? (
+          <Empty>No node tells of a loss in the last 10 minutes.</Empty>
+        ) : (
+          <ol class="lines scrolls" tabIndex={0} aria-label="Losses">
+            {losses.map(({ count, agoMs, text }) => (
+              <li>
+                <time class={`dot ${count > 0 ? 'bad' : 'warn'}`}>{duration(agoMs)} ago</time>{' '}
+                <bdi>{text}</bdi>
+              </li>
+            ))}
+          </ol>
+        )}
+      </Panel>
+      {hasPairs && (
+        <Panel title="Pairs">
+          <Table
+            label="Pairs"
+            columns={PAIRS}
+            rows={pairs}
+            keyOf={({ node, to }) => `${node} ${to.node}`}
+            empty="No sender tells of another member."
+          />
+        </Panel>
+      )}
+    </>
+  )
+}
