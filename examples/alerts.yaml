@@ -136,3 +136,12 @@ groups:
         annotations:
           summary: 'The event loop of {{ $labels.instance }} is blocked again and again.'
           runbook: docs/runbooks/flapping-node.md
+
+      - alert: RollcallMessagesLost
+        # Both sides count, because a blocked receiver or a short-lived sender is not scraped.
+        expr: increase(rollcall_pubsub_dropped_total[10m]) > 0 or increase(rollcall_pubsub_lost_total[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has dropped or missed published messages.'
+          runbook: docs/runbooks/lost-messages.md

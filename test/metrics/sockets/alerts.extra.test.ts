@@ -74,6 +74,8 @@ const SYMPTOMS: Readonly<Record<string, readonly Course[]>> = {
   RollcallStateFileFailing: [['problems_total{instance="a",code="ROLLCALL_STATE_FILE"}', ONE, '_x25 1x5']],
   RollcallNodeFlapping: [['nodes_suspected{instance="a",reason="flapping"}', FLAT, ONE]],
   RollcallEventLoopBlocked: [['tick_lateness_seconds{instance="a"}', '0x27 3x2', '3x30']],
+  RollcallMessagesLost: [['pubsub_dropped_total{instance="a"}', '0x5 148x24', '0x25 148x4']],
+  'RollcallMessagesLost at the receiver': [['pubsub_lost_total{instance="b"}', '0x5 148x24', '0x25 148x4']],
 }
 
 /** A test for promtool: after 30 minutes only this alert fires, or none. */
