@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { systemClock } from '../../../../src/base/time/system.ts'
 import type { ExaminedNode, NodeInfo, PubSubStatus } from '../../../../src/index.ts'
+import { findProblems } from '../../../../src/registry/operations/doctor/findings.ts'
 import { Look } from '../../../../src/registry/operations/doctor/look.ts'
 import { pubsubsOf } from '../../../../src/registry/operations/doctor/pubsubs.ts'
 import type { ListedEnd, PubSubLink, PubSubPort } from '../../../../src/tracker/pubsub-port.ts'
@@ -48,7 +49,13 @@ test('among 200 busy members of 32 pubsubs, one that is behind has exact figures
   expect(answer.map(({ name }) => name)).toEqual(NAMES)
   for (const { members, complete } of answer) {
     expect([members.length, complete]).toEqual([200, false])
-    expect(members[150]).toMatchObject({ behind: true, waiting: 1_400, waitingBytes: 14_000, sockets: 200 })
+    expect(members[150]).toMatchObject({
+      behind: true,
+      behindMs: 5_001,
+      waiting: 1_400,
+      waitingBytes: 14_000,
+      sockets: 200,
+    })
   }
   expect(JSON.stringify(answer).length).toBeLessThan(SURVEY_BYTES)
 })
@@ -81,4 +88,32 @@ test('a member whose view lacks the field has unknown figures', () => {
     lost: null,
     sockets: null,
   })
+})
+
+test('the doctor names the longest wait first, also beside a view that lacks the field', () => {
+  const late = (behindMs: number): View => viewWith((at) => (at === 0 ? { waiting: 1, behindMs } : {}))
+  const { pubsubs: _pubsubs, ...old } = late(0)
+  const views = [old, late(6_000), late(9_000)].map((view, at) => ({
+    ...view,
+    id: IDS[at]!,
+    clockOffsetMs: 0,
+    roundTripMs: 0,
+  }))
+  const survey = { views, unanswered: [] }
+  const findings = findProblems(survey, survey).filter(({ code }) => code === 'pubsub-behind')
+  expect(findings.map(({ nodes, evidence }) => [nodes, evidence[0]])).toEqual([
+    [[IDS[0]], expect.stringMatching(/9\.0 s$/)],
+  ])
+})
+
+test('of the links that are not behind, those with the longest wait are kept', () => {
+  const { links } = viewWith((at) => ({ waiting: 1, behindMs: at })).pubsubs!
+  expect([links[0]?.behindMs, links[32]?.behindMs]).toEqual([199, 198])
+})
+
+test('the sums are complete if no link was left out, even if all have figures', () => {
+  const view = viewWith(() => ({ waiting: 1 }))
+  expect(answerOf(() => ({ ...view, pubsubs: { ...view.pubsubs!, omittedLinks: 0 } }))[0]?.complete).toBe(
+    true,
+  )
 })

@@ -129,6 +129,7 @@ test('an overflow shows in both journals and in the answer, and for 10 minutes a
         expect.stringContaining(`b missed ${lost} messages of the pubsub chat from a`),
       ],
       nodes: [a.node.id, b.node.id],
+      runbook: 'lost-messages',
     })
 
     await c.net.settle(a.node.close())
@@ -160,4 +161,42 @@ test('calls in a loop are not refused by the members, and calls at the same time
     expect(first).toBe(second)
     await expect(c.registry.pubsubs({} as never)).rejects.toThrow('The name of the pubsub')
     await expect(c.registry.pubsubs('chat', { timeoutMs: 5 })).rejects.toThrow('from 1000 to 600000')
+  }))
+
+test('a member that is cut off stays listed, and one that is proven dead does not', () =>
+  withChat(async (a, b, c) => {
+    a.node.crash()
+    await c.net.run(3_000)
+    c.net.isolate(b.node)
+    await c.net.run(60_000)
+    expect(await ask(c)).toMatchObject([
+      { members: [{ nodeName: 'b', waiting: null, unknown: 'no node that answered can reach it' }] },
+    ])
+  }))
+
+test('a member that asks stands among the others by its name', () =>
+  withChat(async (_a, b) => {
+    expect((await ask(b.node))[0]?.members.map(({ nodeName }) => nodeName)).toEqual(['a', 'b'])
+  }))
+
+test('each loss of a node ends by itself, and the largest comes first', () =>
+  withChat(async (a, _b, c) => {
+    for (const count of [1, 3, 2]) {
+      reportLoss(a.node.registry, { name: `${count}`, count })
+      await c.net.run(100_000)
+    }
+    const countsAfter = async (ms: number): Promise<unknown> => {
+      await c.net.run(ms)
+      return (await examine(a.node)).views[0]?.pubsubs?.losses.map(({ count, forMs }) => [count, forMs])
+    }
+    expect(await countsAfter(0)).toEqual([
+      [3, 0],
+      [2, 0],
+      [1, 0],
+    ])
+    expect(await countsAfter(310_000)).toEqual([
+      [3, 0],
+      [2, 0],
+    ])
+    expect(await countsAfter(100_000)).toEqual([[2, 0]])
   }))
