@@ -12,8 +12,8 @@ export function formatHelp(command: Command, helper: Help): string {
     command.parent === null
       ? [
           'Usage: rollcall [--help | --version] [--url <url>] <command> [options]',
-          // This line takes the place of the title of the list, so that all fits into a terminal of 24 lines.
-          `${command.description()} See also: rollcall <command> --help, rollcall --exit-codes`,
+          // The hints stand beside the title of the list, so that all fits into a terminal of 24 lines.
+          'Commands (see also rollcall <command> --help, and rollcall --exit-codes):',
           ...formatCommands(command, helper).slice(1),
         ]
       : [

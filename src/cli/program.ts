@@ -22,7 +22,6 @@ export interface CommandActions {
 /** Builds the parser of the command line. */
 export function buildProgram(actions: CommandActions): Command {
   const program = new Command('rollcall')
-    .description('Asks or runs a node.')
     .version(LIBRARY_VERSION)
     .helpCommand(false)
     .helpOption('-h, --help', 'show this text')

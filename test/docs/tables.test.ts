@@ -119,8 +119,7 @@ describe('the command', () => {
 
   test('commands and their flags', async () => {
     const { out } = await runCommand(['--help'])
-    const [, list = ''] = /^Commands:\n([^]*?)\n\S/m.exec(out) ?? []
-    const commands = [...list.matchAll(/^ {2}(\w+)/gm)].map(([, name = '']) => name)
+    const commands = [...out.matchAll(/^ {2}(\w+)/gm)].map(([, name = '']) => name)
     const rows = tableUnder(reference('command'), 'Commands')
     expect(rows.map(([usage = '']) => usage.split(' ')[0])).toEqual(
       commands.filter((name) => name !== 'help'),
