@@ -83,6 +83,7 @@ describe('acknowledgements', () => {
       expect.arrayContaining([0, 1]),
     )
     expect(all[2].log).toEqual([])
+    expect(await io.to('red').except('red').timeout(NEVER_MS).emitWithAck('ask')).toEqual([])
     expect(timers()).toBe(0)
   })
 
