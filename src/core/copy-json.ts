@@ -144,22 +144,40 @@ function copyObject(walk: Walk, object: object): Json {
   if (!isPlain(object)) throw notJson(walk, `an instance of ${className(object)}`)
   if (JSON.isRawJSON(object)) throw notJson(walk, 'a result of JSON.rawJSON')
   if (Object.getOwnPropertySymbols(object).length > 0) throw notJson(walk, 'an object with a symbol as a key')
-  const copy: Record<string, Json> = {}
-  for (const key of Object.keys(object)) {
+  // A spread reads each getter once, and is much faster than one assignment for each key. It takes `__proto__` as an ordinary key.
+  const copy: Record<string, unknown> = { ...object }
+  let hasOmitted = false
+  for (const key in copy) {
+    // V8 makes this form of the check free inside such a loop, but not `Object.hasOwn`.
+    if (!Object.prototype.hasOwnProperty.call(copy, key)) continue
+    const given = copy[key]
+    // Most values of a payload need no more than a count. One that exceeds the limit goes on, for the path in its error.
+    const bytes = walk.limits.isPayload === true ? plainBytesOf(given) : 0
+    if (bytes > 0 && !exceeds(walk, key.length + 4 + bytes)) {
+      walk.bytes += key.length + 4 + bytes
+      continue
+    }
     walk.path.push(key)
-    const value = replaced(walk, (object as Record<string, unknown>)[key], key)
-    if (value !== undefined || walk.limits.omitsUndefined !== true) {
+    const value = replaced(walk, given, key)
+    const isOmitted = value === undefined && walk.limits.omitsUndefined === true
+    if (!isOmitted) {
       countBytes(walk, key.length + 4)
       if (!isText(walk, key)) throw notJson(walk, 'a key with a lone surrogate')
-      const copied = copyValue(walk, value)
-      // An assignment to `__proto__` would set the prototype instead.
-      if (key === '__proto__') Object.defineProperty(copy, key, { value: copied, enumerable: true })
-      else copy[key] = copied
     }
+    const copied = isOmitted ? undefined : copyValue(walk, value)
+    if (!Object.is(copied, given)) copy[key] = copied
+    hasOmitted ||= isOmitted
     walk.path.pop()
   }
-  return frozen(walk, copy)
+  // JSON leaves those of a payload out by itself.
+  const isWhole = !hasOmitted || walk.limits.isPayload === true
+  const entries = isWhole ? undefined : Object.entries(copy).filter(([, value]) => value !== undefined)
+  return frozen(walk, (entries ? Object.fromEntries(entries) : copy) as Json)
 }
+
+/** As `copyValue` counts a text or a number. 0 for any other value. */
+const plainBytesOf = (value: unknown): number =>
+  typeof value === 'string' ? value.length + 2 : Number.isFinite(value) ? 1 : 0
 
 const isText = ({ limits }: Walk, text: string): boolean => limits.isPayload === true || isWellFormed(text)
 
