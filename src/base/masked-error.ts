@@ -13,14 +13,18 @@ const MAX_CAUSES = 20
 export function maskedError(error: Error, budget = { causes: MAX_CAUSES }): Error {
   const [name, message, stack] = [textOf(error, 'name'), textOf(error, 'message'), textOf(error, 'stack')]
   // pino reports the name of the class.
-  const Copy = Object.defineProperty(class extends Error {}, 'name', { value: hidePasswords(name) })
+  const kind = fieldOf(error, 'constructor')
+  const value = hidePasswords(
+    typeof kind === 'function' && kind !== Error ? textOf(kind, 'name') || name : name,
+  )
+  const Copy = Object.defineProperty(class extends Error {}, 'name', { value })
   const copy = new Copy(hidePasswords(message))
   const set = (field: string, value: unknown): unknown =>
     Object.defineProperty(copy, field, { value, writable: true, configurable: true })
   const copiesOf = (values: readonly unknown[]): Error[] =>
     values.flatMap((each) => (isError(each) && budget.causes-- > 0 ? maskedError(each, budget) : []))
 
-  set('name', Copy.name)
+  set('name', hidePasswords(name))
   // The head of the stack may have an earlier message, which the program has replaced.
   const frames = stack.replace(message, '').match(/\n +at .*/g) ?? []
   set('stack', String(copy) + hidePasswords(frames.join('')))
@@ -40,7 +44,7 @@ export function warnOfError(error: unknown): void {
     )
 }
 
-function fieldOf(error: Error, field: string): unknown {
+function fieldOf(error: object, field: string): unknown {
   try {
     return Reflect.get(error, field)
   } catch {
@@ -49,7 +53,7 @@ function fieldOf(error: Error, field: string): unknown {
   }
 }
 
-function textOf(error: Error, field: string): string {
+function textOf(error: object, field: string): string {
   const value = fieldOf(error, field)
   return typeof value === 'string' ? value : ''
 }

@@ -15,6 +15,12 @@ test('the copy has the name and the stack, and the original stays as it is', () 
   expect(original.message).toContain('hunter2')
 })
 
+test('the class of the copy has the name of the original class', () => {
+  class DbError extends Error {}
+  const copy = maskedError(new DbError('gone'))
+  expect([copy.constructor.name, copy.name]).toEqual(['DbError', 'Error'])
+})
+
 test('a stack does not bring back a message that the program has replaced', () => {
   const original = new Error('the key is hunter2')
   expect(original.stack).toContain('hunter2')

@@ -3,7 +3,7 @@ import type { REPLEval, REPLServer } from 'node:repl'
 import { PassThrough } from 'node:stream'
 import type { Context } from '../../base/context.ts'
 import { setOwner, type CallbackOwner } from '../../base/owned-callbacks.ts'
-import { LOGGERS, writeLine } from '../../tracker/log/logger.ts'
+import { warn } from '../../tracker/log/logger.ts'
 import type { TerminalInfo } from '../message.ts'
 import { printable } from '../output/table.ts'
 import { trackerOf, type Subject } from '../subject.ts'
@@ -109,10 +109,7 @@ export class Prompt implements CallbackOwner {
   report(error: unknown): void {
     const text = printThrown(error, this.#names)
     if (this.hasLeft) {
-      const line = `code from a console that has left failed: ${text}`
-      const logger = LOGGERS.get(trackerOf(this.#subject))
-      if (logger === undefined) process.emitWarning(line, 'RollcallWarning')
-      else writeLine(logger, 'error', line)
+      warn(trackerOf(this.#subject), `code from a console that has left failed: ${text}`, 'error')
       return
     }
     Object.assign(this.#repl, { lastError: error })
