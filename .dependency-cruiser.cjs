@@ -87,7 +87,7 @@ module.exports = {
       '^src/core/',
       '^src/tracker/ports\\.ts$',
       '^node_modules/',
-      '^(node:)?(fs|net|dns|os|path|crypto|events|stream/consumers|timers|worker_threads)(/promises)?$',
+      '^(node:)?(fs|net|dns|os|path|crypto|events|stream/consumers|timers|tls|worker_threads)(/promises)?$',
     ]),
     only('metrics/opentelemetry', [
       '^src/metrics/(definitions|naming|reading|samples)\\.ts$',
@@ -134,7 +134,6 @@ module.exports = {
       '^src/wire/(check|limits|pubsub-message)\\.ts$',
       '^src/tracker/(arguments|local-node|ports|pubsub-port|tracker|types|log/repeated-warnings|membership/node-entry|monitors/(follow|listeners|monitor|monitor-of|monitor-state))\\.ts$',
       '^src/optional-packages/',
-      '^src/transports/shared/link-window\\.ts$',
       '^(node:)?util/types$',
     ]),
     only('optional-packages', [

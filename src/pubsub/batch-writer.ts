@@ -6,22 +6,31 @@ import { TurnBytes } from './turn-bytes.ts'
 const BATCH_BYTES = 64 * 1024
 const NO_RECORDS = Buffer.alloc(0)
 
+export interface BatchWriterParts {
+  /** Gets each batch when it is complete. */
+  readonly hand: (batch: Batch) => void
+  /** The same text for the name and the id of a node. */
+  readonly memberOf: (to: string) => string
+}
+
 /** Collects the messages of one turn of the event loop in batches, for as long as a queue can hold them. */
 export class BatchWriter {
-  /** The number of messages in the batch that is being filled. */
-  count = 0
   readonly #clock: Clock
-  readonly #hand: (batch: Batch) => void
+  readonly #hand: BatchWriterParts['hand']
+  readonly #memberOf: BatchWriterParts['memberOf']
   readonly #turn = new TurnBytes()
   /** The numbers of the messages that this turn has left out, by the option `to`. */
   readonly #omitted = new Map<string | undefined, number>()
   #isFull = false
   #scratch: Buffer | undefined
+  /** The batch that is being filled. */
   #length = 0
+  #count = 0
   #to: string | undefined
+  #member: string | undefined
 
-  /** @param hand - gets each batch when it is complete */
-  constructor(clock: Clock, hand: (batch: Batch) => void) {
+  constructor(clock: Clock, { hand, memberOf }: BatchWriterParts) {
+    this.#memberOf = memberOf
     this.#clock = clock
     this.#hand = hand
   }
@@ -30,8 +39,9 @@ export class BatchWriter {
   add(draft: Draft, to: string | undefined, maxBytes: number): boolean {
     const isLong = draft.mostBytes > BATCH_BYTES / 2
     if (isLong || to !== this.#to || this.#length + draft.mostBytes > BATCH_BYTES) this.seal()
-    const cost = this.count === 0 ? BATCH_COST_BYTES : 0
-    const before = this.#turn.before(to)
+    if (this.#count === 0) this.#member = to && this.#memberOf(to)
+    const cost = this.#count === 0 ? BATCH_COST_BYTES : 0
+    const before = this.#turn.before(this.#member)
     const room = maxBytes - before - cost
     this.#isFull ||= before > 0 && draft.mostBytes > room && lengthOf(draft) > room
     if (this.#isFull) return false
@@ -39,14 +49,14 @@ export class BatchWriter {
     if (isLong) {
       const records = Buffer.allocUnsafeSlow(draft.mostBytes)
       const length = writeRecord(draft, records, 0)
-      this.#turn.add(to, cost + length)
+      this.#turn.add(this.#member, cost + length)
       this.#hand({ records: records.subarray(0, length), count: 1, to, at: this.#clock.now() })
       return true
     }
     const end = writeRecord(draft, (this.#scratch ??= Buffer.allocUnsafeSlow(BATCH_BYTES)), this.#length)
-    this.#turn.add(to, cost + end - this.#length)
+    this.#turn.add(this.#member, cost + end - this.#length)
     this.#length = end
-    this.count++
+    this.#count++
     return true
   }
 
@@ -57,12 +67,12 @@ export class BatchWriter {
 
   /** Ends the batch that is being filled. */
   seal(): void {
-    const { count } = this
+    const count = this.#count
     if (count === 0) return
     // A part of Node's pool would keep all of the pool in memory, and the limit of a queue would not hold.
     const records = Buffer.allocUnsafeSlow(this.#length)
     this.#scratch?.copy(records, 0, 0, this.#length)
-    this.#length = this.count = 0
+    this.#length = this.#count = 0
     this.#hand({ records, count, to: this.#to, at: this.#clock.now() })
   }
 

@@ -1,15 +1,23 @@
 import { sleep } from '../base/time/waits.ts'
 import type { NodeId } from '../core/frame.ts'
 import type { Channel } from '../tracker/ports.ts'
-import type { PubSubLink } from '../tracker/pubsub-port.ts'
+import { wayOf, type PubSubLink } from '../tracker/pubsub-port.ts'
 import { aboveLimit } from '../wire/check.ts'
-import { decodePubSubMessage, encodePubSubMessage, type PubSubHello } from '../wire/pubsub-message.ts'
+import {
+  decodePubSubMessage,
+  encodePubSubMessage,
+  type PubSubHello,
+  type PubSubHint,
+} from '../wire/pubsub-message.ts'
 import { Patience } from './patience.ts'
 import { MAX_RECORD_BYTES } from './records.ts'
 import { Source, type Audience } from './source.ts'
+import type { TopicHints } from './topic-hints.ts'
 
 /** Slow listeners, or a link that has become slow, can keep a receipt back for longer than the sender waits. So it is told of their progress this often, ms. */
 const PROGRESS_MS = 1_000
+/** Probes do not wait behind the messages of a socket, so these need not each count as a sign of life, ms. */
+const HEARD_MS = 250
 const GIVEN_UP = new Error('the receiver has given up this stream')
 
 /** A stream whose hello has been read. */
@@ -20,6 +28,7 @@ export interface Incoming {
 }
 
 export interface InboxOwner extends Audience {
+  readonly hints: TopicHints
   /** Since when M2 holds. */
   readonly readyAt: number | undefined
   /** An inbox has got a stream, lost it, or has waited long enough. */
@@ -42,7 +51,9 @@ export class Inbox {
   constructor(owner: InboxOwner, node: NodeId) {
     this.#owner = owner
     this.node = node
-    this.#patience = new Patience(owner.local.clock, () => owner.update())
+    this.#patience = new Patience(owner.local.clock, () =>
+      this.#patience.isOver ? owner.update() : this.#patience.expect(),
+    )
     this.#patience.expect()
   }
 
@@ -56,7 +67,7 @@ export class Inbox {
   }
 
   get way(): PubSubLink['way'] {
-    return this.#channel && 'stream'
+    return wayOf(this.#channel)
   }
 
   /** Whether `whenReady` should wait for its first stream. */
@@ -88,6 +99,10 @@ export class Inbox {
     this.#state = 'reported'
     if (this.#source !== undefined || readyAt !== undefined) this.#owner.gap(this.node, 0)
     return true
+  }
+
+  tell(hint: PubSubHint): void {
+    this.#channel?.send(encodePubSubMessage({ $case: 'hint', value: hint })).catch(() => undefined)
   }
 
   stop(): void {
@@ -138,13 +153,20 @@ export class Inbox {
       // The sender may have closed its connection. What has arrived is delivered all the same.
       return channel.send(receipt).catch(() => undefined)
     }
-    await tell(false)
+    const greeted = tell(false)
+    this.tell(this.#owner.hints.whole)
+    await greeted
     const parts: Uint8Array[] = []
     let bytes = 0
+    let heardAt = -Infinity
     for (;;) {
       const step = await reader.next()
       if (step.done === true || this.#channel !== channel) return false
-      pubsub.parts.heard(this.node)
+      const now = clock.now()
+      if (channel.isSocket !== true || now - heardAt >= HEARD_MS) {
+        heardAt = now
+        pubsub.parts.heard(this.node, channel)
+      }
       const message = decodePubSubMessage(step.value)
       this.#patience.reset()
       if (!this.isUp) this.#patience.expect()
@@ -154,7 +176,7 @@ export class Inbox {
         return true
       }
       if (message?.$case !== 'piece') continue
-      const { first, data, more, ask } = message.value
+      const { first, data, more, ask, waits } = message.value
       bytes += data.length
       if (bytes > MAX_RECORD_BYTES)
         throw aboveLimit(`a published message has more than ${MAX_RECORD_BYTES} bytes`)
@@ -164,13 +186,14 @@ export class Inbox {
         const records =
           parts.length > 1 ? Buffer.concat(parts) : Buffer.from(data.buffer, data.byteOffset, data.length)
         bytes = parts.length = 0
-        for (const _ of source.deliver(first, records)) {
+        source.begin(first, records, waits)
+        while (!source.deliver()) {
           await sleep(clock, 0)
           if (this.#channel !== channel) return false
           if (clock.now() - toldAt > PROGRESS_MS) await tell(true)
         }
       }
-      if (ask || clock.now() - toldAt > PROGRESS_MS) await tell(!ask)
+      if (ask || now - toldAt > PROGRESS_MS) await tell(!ask)
     }
   }
 }

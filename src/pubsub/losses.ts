@@ -8,6 +8,9 @@ import type { PubSubLoss } from '../tracker/pubsub-port.ts'
 /** Why a sender gives up messages. */
 export type DropReason = Exclude<PubSubLoss['reason'], 'gap'>
 
+/** These can go on for long, so they are logged at a limited rate. */
+const REPEATING: ReadonlySet<PubSubLoss['reason']> = new Set(['overflow', 'down', 'burst', 'no-member'])
+
 /**
  * Counts the lost messages of a node at once, and reports them in the next turn. So `publish` never calls the program's logger while
  * a batch is half handed over, and a burst is one report.
@@ -41,6 +44,12 @@ export class Losses {
     this.#warnings.warn({ kind: 'gap', where: `${name} ${node}`, text: () => text })
   }
 
+  logLoneSeed(name: string): void {
+    const text =
+      'has reached only a seed that had just started. If it has other members, they have missed its messages'
+    this.#local.warn(`the pubsub ${JSON.stringify(name)} ${text}`)
+  }
+
   stop(): void {
     this.#isStopped = true
     this.#report()
@@ -58,33 +67,35 @@ export class Losses {
     }
   }
 
-  #log({ name, node, reason, count }: PubSubLoss): void {
-    const subject = `the pubsub ${JSON.stringify(name)}`
-    const dropped = `${subject} has dropped ${count === 1 ? '1 message' : `${count} messages`}`
-    const { warn } = this.#local
-    const where = reason === 'overflow' ? `${name} ${node}` : name
-    const warnRarely = (text: string): void => this.#warnings.warn({ kind: reason, where, text: () => text })
+  #log(loss: PubSubLoss): void {
+    const { name, node, reason } = loss
+    const text = this.#textOf(loss)
+    if (text === undefined || (reason === 'stopped' && this.#hasLoggedStop)) return
+    this.#hasLoggedStop ||= reason === 'stopped'
+    const line = `the pubsub ${JSON.stringify(name)} ${text}`
+    const where = reason === 'burst' ? name : `${name} ${node}`
+    if (REPEATING.has(reason)) this.#warnings.warn({ kind: reason, where, text: () => line })
+    else this.#local.warn(line)
+  }
+
+  #textOf({ node, reason, count }: PubSubLoss): string | undefined {
+    const dropped = `has dropped ${count === 1 ? '1 message' : `${count} messages`}`
     switch (reason) {
       case 'overflow':
-        return warnRarely(`${dropped} for ${this.#describe(node)}, for which more than maxQueueBytes waited`)
+        return `${dropped} for ${this.#describe(node)}, for which more than maxQueueBytes waited`
       case 'burst':
-        return warnRarely(`${dropped}, because those of one turn of the event loop exceeded maxQueueBytes`)
+        return `${dropped}, because those of one turn of the event loop exceeded maxQueueBytes`
       case 'no-member':
-        return warnRarely(
-          `${dropped} for which no member was up. Check the option to, and the name of the pubsub on the other nodes`,
-        )
+        return `${dropped} for which no member was up. Check the option to, and the name of the pubsub on the other nodes`
       case 'not-joined':
-        return warn(`${dropped}, because this node has not found the other members. Check that its seeds run`)
+        return `${dropped}, because this node has not found the other members. Check that its seeds run`
       case 'unconfirmed':
-        return warn(
-          `${subject} has closed, and ${this.#describe(node)} has not confirmed its last ${count} messages`,
-        )
+        return `has closed, and ${this.#describe(node)} has not confirmed its last ${count} messages`
       case 'stopped':
-        if (this.#hasLoggedStop) return undefined
-        this.#hasLoggedStop = true
-        return warn(`${dropped}, because this node has left the cluster. Further ones are only counted`)
-      // The log has a line for the node that went down, and the event `gap` has its own.
+        return `${dropped}, because this node has left the cluster. Further ones are only counted`
       case 'down':
+        return `${dropped} for ${this.#describe(node)}, because it was down`
+      // It is logged only if nobody listens to its event.
       case 'gap':
         return undefined
     }

@@ -2,7 +2,7 @@ import { RollcallError } from '../base/errors.ts'
 import type { NodeId } from '../core/frame.ts'
 import type { LocalNode } from '../tracker/local-node.ts'
 import type { PubSubEnd } from '../tracker/membership/node-entry.ts'
-import type { ListedEnd, PubSubLink, PubSubLoss } from '../tracker/pubsub-port.ts'
+import type { ListedEnd, PubSubLink } from '../tracker/pubsub-port.ts'
 import type { DropReason, Losses } from './losses.ts'
 import type { ResolvedPubSubOptions } from './options.ts'
 import { Receiver } from './receiver.ts'
@@ -14,7 +14,7 @@ export interface Board {
   readonly local: LocalNode
   readonly losses: Losses
   /** By name. A member that is closing is no longer here, but its sender is still announced. */
-  readonly members: Map<string, PubSubMember>
+  readonly members: Map<string, OwnMember>
   /** The ends of other nodes that have this name. It returns the same array until something changes. */
   listed(name: string): readonly ListedEnd[]
   /** `announce` must follow, also after `remove`. */
@@ -40,30 +40,32 @@ export interface User {
   membersChanged(): void
 }
 
-type Counts = Pick<PubSubLink, 'dropped' | 'lost'>
-const NO_LOSSES: Counts = { dropped: 0, lost: 0 }
-
 /** This node as a member of one name. All its pubsubs of that name share one sender and one receiver. */
-export class PubSubMember {
+export class OwnMember {
   readonly sender: MessageSender
   /** Undefined while all users only publish. */
   receiver: Receiver | undefined
+  hasSubscribed = false
   readonly #board: Board
   readonly #name: string
   readonly #users = new Set<User>()
   /** The users that wait for the node to be ready. */
   readonly #joining = new Set<User>()
-  /** Only for nodes that are still known. */
-  readonly #counts = new Map<NodeId, Counts>()
+  /** The messages that were dropped for each node that is still known. */
+  readonly #dropped = new Map<NodeId, number>()
   /** The one wait for a cluster that this node has not found. */
-  #search: Promise<void> | undefined
+  #searched: Promise<void> | undefined
+  readonly #createdAt: number
+  #hasHeld = false
 
   constructor(board: Board, name: string) {
     this.#board = board
     this.#name = name
+    this.#createdAt = board.local.clock.now()
     const parts = {
       listed: () => board.listed(name),
       own: () => this.receiver?.own,
+      mayLackMembers: () => this.#mayLackMembers(),
       drop: this.drop,
       overflows: (node: NodeId) => this.#overflows(node),
     }
@@ -105,7 +107,12 @@ export class PubSubMember {
   }
 
   async flush(only?: NodeId): Promise<void> {
-    if (this.sender.isHolding) await this.#findMembers()
+    const { catchingUp, pubsub } = this.#board.local
+    if (this.sender.isHolding) {
+      this.#hasHeld = true
+      await this.#search()
+      if (pubsub.parts.transport.neighbours().length > 0) await catchingUp.exchanged()
+    }
     await this.sender.flush(only)
   }
 
@@ -128,14 +135,16 @@ export class PubSubMember {
     if (isLast) {
       board.members.delete(this.#name)
       await this.sender.finish()
+      if (this.#hasHeld && this.others.length > 0 && this.#mayLackMembers())
+        board.losses.logLoneSeed(this.#name)
       board.remove(this.sender)
     }
     if (isLast || endsReceiver) board.announce()
   }
 
   changed(): void {
-    for (const node of this.#counts.keys())
-      if (this.#board.local.nodeInfo(node) === undefined) this.#counts.delete(node)
+    for (const node of this.#dropped.keys())
+      if (this.#board.local.nodeInfo(node) === undefined) this.#dropped.delete(node)
     for (const user of this.#users) user.membersChanged()
   }
 
@@ -152,7 +161,7 @@ export class PubSubMember {
         waiting: queue?.length ?? 0,
         waitingBytes: queue?.recordBytes ?? 0,
         behindMs: Math.round(now - (queue?.oldestAt ?? now)),
-        ...(this.#counts.get(node) ?? NO_LOSSES),
+        dropped: this.#dropped.get(node) ?? 0,
         way: way ?? this.receiver?.links.values().find((inbox) => inbox.node === node)?.way,
       }
     })
@@ -163,25 +172,30 @@ export class PubSubMember {
   }
 
   readonly drop = (reason: DropReason, count: number, node?: NodeId): void => {
-    if (count > 0) this.#lose({ name: this.#name, node, side: 'sender', reason, count })
+    if (count === 0) return
+    if (node !== undefined) this.#dropped.set(node, count + (this.#dropped.get(node) ?? 0))
+    this.#board.losses.add({ name: this.#name, node, side: 'sender', reason, count })
   }
 
-  /** A seed that has just restarted knows nobody yet. So the messages of a node that has met only this seed wait for the others. */
-  async #stopHolding(): Promise<void> {
+  /**
+   * Whether there may well be members that this node has not found. A lone seed is a new cluster, or has restarted and waits for the
+   * others to find it again. It is taken for the second if it was just down, or if the messages would otherwise reach nobody.
+   */
+  #mayLackMembers(): boolean {
     const { catchingUp } = this.#board.local
-    const isFirst = catchingUp.seemsFirst()
-    if (this.sender.isHolding && !isFirst && !this.#hasFound()) await this.#findMembers()
-    this.sender.stopHolding(isFirst || catchingUp.knowsCluster)
+    if (catchingUp.lacksCluster) return true
+    if (!catchingUp.hasMetLoneNode(this.#createdAt)) return false
+    return catchingUp.wereSeedsDown || (this.others.length === 0 && !this.hasSubscribed)
   }
 
-  async #findMembers(): Promise<void> {
-    const { catchingUp, pubsub } = this.#board.local
-    await (this.#search ??= catchingUp.search(() => this.#hasFound() || !this.sender.isHolding))
-    if (pubsub.parts.transport.neighbours().length > 0) await catchingUp.exchanged()
+  #search(): Promise<void> {
+    const isOver = (): boolean => !this.sender.isWaitingForMembers || !this.#mayLackMembers()
+    return (this.#searched ??= this.#board.local.catchingUp.search(isOver))
   }
 
-  #hasFound(): boolean {
-    return this.#board.local.catchingUp.knowsCluster || this.others.length > 0
+  async #stopHolding(): Promise<void> {
+    if (this.#mayLackMembers()) await this.#search()
+    this.sender.stopHolding()
   }
 
   #overflows(node: NodeId): void {
@@ -193,19 +207,9 @@ export class PubSubMember {
     for (const user of [...this.#users]) user.problem(problem)
   }
 
-  #lose(loss: PubSubLoss): void {
-    const { node, side, count } = loss
-    if (node !== undefined) {
-      const counts = this.#counts.get(node) ?? NO_LOSSES
-      const field = side === 'sender' ? 'dropped' : 'lost'
-      this.#counts.set(node, { ...counts, [field]: counts[field] + count })
-    }
-    this.#board.losses.add(loss)
-  }
-
   readonly #gap = (node: NodeId, count: number): void => {
     this.#board.local.pubsub.counts.gaps++
-    this.#lose({ name: this.#name, node, side: 'receiver', reason: 'gap', count })
+    this.#board.losses.add({ name: this.#name, node, side: 'receiver', reason: 'gap', count })
     const users = [...this.#users].filter(({ options }) => !options.publishOnly)
     if (!users.map((user) => user.gap(node)).includes(true)) this.#board.losses.logGap(this.#name, node)
   }

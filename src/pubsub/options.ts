@@ -6,7 +6,7 @@ export interface PubSubOptions {
   readonly name?: string | undefined
   /** This pubsub cannot subscribe, so other members send it nothing. */
   readonly publishOnly?: boolean | undefined
-  /** Most bytes that wait for one member. Above it, the oldest messages are dropped, and that member gets `gap`. */
+  /** Most bytes that wait for one member. Above it, the oldest are dropped, and that member gets `gap`. It also limits one turn. */
   readonly maxQueueBytes?: number | undefined
 }
 

@@ -4,15 +4,20 @@ import type { Timer } from '../base/time/clock.ts'
 import type { NodeId } from '../core/frame.ts'
 import type { LocalNode } from '../tracker/local-node.ts'
 import type { Channel } from '../tracker/ports.ts'
-import type { PubSubLink } from '../tracker/pubsub-port.ts'
-import { decodePubSubMessage, type PubSubHello } from '../wire/pubsub-message.ts'
+import { wayOf, type PubSubLink } from '../tracker/pubsub-port.ts'
+import { decodePubSubMessage, type PubSubHello, type PubSubReceipt } from '../wire/pubsub-message.ts'
 import { BatchQueue } from './batch-queue.ts'
 import { Patience, PROGRESS_LIMIT_MS } from './patience.ts'
+import { SocketOffer } from './socket-offer.ts'
 import { StreamWriter } from './stream-writer.ts'
 
 /** Pauses before a stream is opened again, ms. The first are short, because the receiver may just be learning of this sender. */
 const RETRY_MS = { first: 10, most: 1_000 }
+/** A socket can go silent while its node answers. After this time a stream replaces it, and has the rest of the patience, ms. */
+const SILENT_SOCKET_MS = 2_000
 const GIVEN_UP = new Error('the sender has given up this stream')
+
+type Ids = Pick<PubSubHello, 'sender' | 'receiver' | 'series'>
 
 /** The way from a sender to one receiver. Messages stay in it until they are confirmed, so a broken channel loses none. */
 export class Outbox {
@@ -21,35 +26,36 @@ export class Outbox {
   readonly queue = new BatchQueue()
   /** Why the last stream ended. */
   failure: Error | undefined
+  /** The receiver has closed before it had confirmed any message. */
+  isUnserved = false
+  /** Messages that were published while its node was down. They count as dropped only if it returns. */
+  missed = 0
   readonly #local: LocalNode
-  readonly #ids: Pick<PubSubHello, 'sender' | 'receiver' | 'series'>
+  readonly #ids: Ids
   readonly #earlierAt: number | undefined
   readonly #patience: Patience
+  readonly #socket: SocketOffer
   /** `down`: it only counts messages, until the node returns. `closed`: the receiver takes no more. */
   #state: 'up' | 'down' | 'closed' = 'up'
   #opening: AbortController | undefined
-  #channel: Channel | undefined
   #writer: StreamWriter | undefined
   #retry: Timer | undefined
   #failures = 0
-  #silentMs = 0
+  /** The part of the silence that came before this channel, ms. */
+  #earlierSilenceMs = 0
   /** Messages from this number on were never sent. */
   #unsent = 0
   #onEnd: (() => void) | undefined
 
   /** @param earlierAt - when the sender last published a message that this outbox does not count */
-  constructor(
-    local: LocalNode,
-    node: NodeId,
-    ids: Pick<PubSubHello, 'sender' | 'receiver' | 'series'>,
-    earlierAt: number | undefined,
-  ) {
+  constructor(local: LocalNode, node: NodeId, ids: Ids, earlierAt: number | undefined) {
     this.#local = local
     this.node = node
+    this.name = local.nodeInfo(node)?.name
     this.#ids = ids
     this.#earlierAt = earlierAt
-    this.name = local.nodeInfo(node)?.name
-    this.#patience = new Patience(local.clock, () => this.#release())
+    this.#patience = new Patience(local.clock, () => this.#stillSilent())
+    this.#socket = new SocketOffer(local, node, () => this.#moveToSocket())
   }
 
   /** Whether it needs a connection to its node. */
@@ -62,26 +68,30 @@ export class Outbox {
   }
 
   get way(): PubSubLink['way'] {
-    return this.#writer?.isOpen === true ? 'stream' : undefined
+    return wayOf(this.#writer?.isOpen === true ? this.#writer.channel : undefined)
   }
 
   write(): void {
     this.#writer?.write()
   }
 
-  /** Asks for a receipt, which frees the queue. Replaces a stream that answers nothing, although its connection stays. */
+  /** As `write`, also for the messages that wait for a subscriber. */
+  hurry(): void {
+    this.#writer?.hurry()
+  }
+
+  /** Asks for a receipt, which frees the queue, and shows whether the channel still works. */
   tick(): void {
-    const { broadcastPeriodMs, downPeriodMs } = this.#local.options
-    const isOwed = this.isMissing || this.queue.length > 0
-    if (isOwed) this.#writer?.write(true)
-    this.#silentMs = isOwed && this.#opening !== undefined ? this.#silentMs + broadcastPeriodMs : 0
-    if (this.#silentMs > Math.max(downPeriodMs, 2 * PROGRESS_LIMIT_MS)) this.#reopen()
+    if (this.queue.length === 0) return
+    this.#writer?.write(true)
+    this.#watch()
   }
 
   /** Resolves when the receiver has all that was pushed until now, or makes no progress. `write` must follow. */
   flushed(): Promise<void> | undefined {
     const emptied = this.#patience.isOver ? undefined : this.queue.emptied()
-    if (emptied !== undefined) this.#patience.expect()
+    this.#writer?.release()
+    this.#watch()
     return emptied
   }
 
@@ -90,18 +100,25 @@ export class Outbox {
     if (this.#state !== 'up' || this.#patience.isOver) return undefined
     const ended = new Promise<void>((resolve) => (this.#onEnd = resolve))
     if (this.#writer !== undefined) this.#writer.mark = 'due'
-    this.#patience.expect()
-    this.write()
+    this.#watch()
+    this.hurry()
     return ended
   }
 
-  /** The node is up. Opens a stream if it is a neighbour. */
-  connect(): void {
+  /** The node is up. Returns the number of messages that it has missed since it went down. */
+  returned(): number {
+    const missed = this.#state === 'down' ? this.missed : 0
+    this.missed = 0
+    this.#connect()
+    return missed
+  }
+
+  /** Opens a stream if the node is a neighbour. */
+  #connect(): void {
     if (this.#state === 'closed' || this.#opening !== undefined || this.#retry !== undefined) return
     this.#state = 'up'
-    this.#patience.expect()
-    if (this.#local.pubsub.parts.transport.neighbours().includes(this.node))
-      void this.#run((this.#opening = new AbortController()))
+    if (this.#local.pubsub.parts.transport.neighbours().includes(this.node)) void this.#run()
+    this.#watch()
   }
 
   /** Drops all messages, and returns their number. */
@@ -109,11 +126,31 @@ export class Outbox {
     if (this.#state === 'closed') return 0
     const { length } = this.queue
     this.#state = state
+    this.isUnserved = state === 'closed' && length === this.queue.end
     this.queue.confirm(this.queue.end)
     this.#hangUp()
     this.#patience.reset()
     this.#release()
     return length
+  }
+
+  /** Lets the time run while the receiver owes something. */
+  #watch(): void {
+    const isAwaited = this.queue.awaited > 0 || this.#onEnd !== undefined
+    const isOwed = isAwaited || this.isMissing || this.#writer?.isAsking === true
+    const hasMoreToEnd = !this.#patience.isOver || this.#opening !== undefined
+    if (this.isWanted && isOwed && hasMoreToEnd) this.#patience.expect()
+  }
+
+  #stillSilent(): void {
+    const limitMs =
+      this.#writer?.channel.isSocket === true
+        ? SILENT_SOCKET_MS
+        : Math.max(this.#local.options.downPeriodMs, 2 * PROGRESS_LIMIT_MS)
+    const isStuck = this.#patience.silentMs - this.#earlierSilenceMs >= limitMs
+    if (this.#patience.isOver) this.#release()
+    if (isStuck && this.#opening !== undefined) this.#reopen()
+    this.#watch()
   }
 
   #release(): void {
@@ -124,58 +161,80 @@ export class Outbox {
   #hangUp(): void {
     this.#retry?.cancel()
     this.#opening?.abort(GIVEN_UP)
-    this.#channel?.abort(GIVEN_UP)
+    this.#writer?.stop(GIVEN_UP)
+    this.#socket.stop()
     this.#unsent = Math.max(this.#unsent, this.#writer?.isOpen === true ? this.queue.next : 0)
-    this.#retry = this.#opening = this.#channel = this.#writer = undefined
+    this.#retry = this.#opening = this.#writer = undefined
     this.queue.rewind()
-    this.#silentMs = 0
-  }
-
-  async #run(opening: AbortController): Promise<void> {
-    try {
-      const channel = await this.#local.pubsub.parts.transport.open(this.node, 'pubsub', opening.signal)
-      if (this.#opening === opening) await this.#converse(channel)
-      else channel.abort(GIVEN_UP)
-    } catch (error) {
-      this.failure = toError(error)
-    }
-    if (this.#opening !== opening) return
-    this.#hangUp()
-    this.#patience.expect()
-    const pauseMs = backoff(RETRY_MS.first, RETRY_MS.most, this.#failures++)
-    this.#retry = this.#local.clock.setTimer(() => this.#reopen(), pauseMs)
   }
 
   #reopen(): void {
     this.#hangUp()
-    this.connect()
+    this.#connect()
+  }
+
+  /** It waits until all that is on the stream has arrived. So nothing is sent twice, and a long message need not begin again. */
+  #moveToSocket(): void {
+    const writer = this.#writer
+    if (writer === undefined || writer.mark === 'sent') return
+    writer.isPausing = true
+    writer.write()
+    if (writer.isIdle) {
+      const socket = this.#socket.take()
+      this.#hangUp()
+      void this.#run(socket)
+    }
+    this.#watch()
+  }
+
+  async #run(socket?: Channel): Promise<void> {
+    const opening = (this.#opening = new AbortController())
+    this.#earlierSilenceMs = this.#patience.silentMs
+    try {
+      const { transport } = this.#local.pubsub.parts
+      const channel = socket ?? (await transport.open(this.node, 'pubsub', opening.signal))
+      if (this.#opening === opening) await this.#converse(channel)
+      else channel.abort(GIVEN_UP)
+    } catch (error) {
+      if (this.#opening === opening) this.failure = toError(error)
+    }
+    if (this.#opening !== opening) return
+    this.#hangUp()
+    this.#watch()
+    const pauseMs = backoff(RETRY_MS.first, RETRY_MS.most, this.#failures++)
+    this.#retry = this.#local.clock.setTimer(() => this.#reopen(), pauseMs)
   }
 
   async #converse(channel: Channel): Promise<void> {
     const { clock, pubsub } = this.#local
-    const queue = this.queue
     const earlierMs = this.#earlierAt === undefined ? undefined : Math.ceil(clock.now() - this.#earlierAt)
-    const hello = { ...this.#ids, first: queue.first, unsent: this.#unsent, earlierMs }
-    const writer = new StreamWriter(clock, channel, queue, hello)
+    const hello = { ...this.#ids, first: this.queue.first, unsent: this.#unsent, earlierMs }
+    const writer = new StreamWriter(clock, channel, this.queue, hello)
     if (this.#onEnd !== undefined) writer.mark = 'due'
-    this.#channel = channel
     this.failure = undefined
     this.#writer = writer
     for await (const bytes of channel.messages) {
       if (this.#writer !== writer) return
-      pubsub.parts.heard(this.node)
+      pubsub.parts.heard(this.node, channel)
       const message = decodePubSubMessage(bytes)
-      if (message?.$case === 'closed') this.giveUp('closed')
-      if (message?.$case !== 'receipt') continue
-      queue.confirm(message.value.next)
-      this.#silentMs = 0
-      // A receiver that answers each hello, and breaks each stream after it, must not keep a caller waiting for ever.
-      if (writer.isOpen || this.#unsent <= queue.first) {
-        this.#failures = 0
-        this.#patience.reset()
-      }
-      if (!message.value.unasked) writer.answered(message.value.clockMs)
-      if (queue.awaited > 0 || this.#onEnd !== undefined) this.#patience.expect()
+      if (message?.$case === 'receipt') this.#confirmed(writer, message.value)
+      else if (message?.$case === 'hint') writer.hinted(message.value)
+      else if (message?.$case === 'closed') this.giveUp('closed')
     }
+  }
+
+  #confirmed(writer: StreamWriter, { next, unasked, clockMs }: PubSubReceipt): void {
+    const wasOpen = writer.isOpen
+    this.queue.confirm(next)
+    // A receiver that answers each hello, and breaks each stream after it, must not keep a caller waiting for ever.
+    if (wasOpen || this.#unsent <= this.queue.first) {
+      this.#failures = 0
+      this.#patience.reset()
+    }
+    this.#earlierSilenceMs = this.#patience.silentMs
+    if (!unasked) writer.answered(clockMs)
+    if (!wasOpen && writer.isOpen && writer.channel.isSocket !== true) this.#socket.seek()
+    if (this.#socket.isOpen) this.#moveToSocket()
+    this.#watch()
   }
 }

@@ -11,10 +11,12 @@ export class OwnMessages {
   readonly name: string
   readonly isWanted = true
   readonly way = undefined
+  /** The messages below this number are the backlog of a pubsub that has closed. They are not for one that is created after it. */
+  closedEnd = 0
   readonly #audience: Audience
   readonly #source: Source
-  /** The delivery of a batch, while it pauses. */
-  #batch: Generator<undefined, void> | undefined
+  /** Whether the delivery of a batch pauses. */
+  #isInBatch = false
   #turn: Timer | undefined
   #isRunning = false
 
@@ -50,18 +52,18 @@ export class OwnMessages {
     const { queue } = this
     this.#isRunning = true
     for (const { end } = queue; queue.first < end;) {
-      this.#batch ??= this.#begin()
-      if (this.#batch.next().done !== true) break
-      this.#batch = undefined
+      if (!this.#isInBatch) this.#begin()
+      this.#isInBatch = !this.#source.deliver()
+      if (this.#isInBatch) break
       queue.confirm(this.#source.next)
     }
     this.#isRunning = false
   }
 
-  #begin(): Generator<undefined, void> {
+  #begin(): void {
     const { queue } = this
     const first = queue.next
     const batch = queue.take()
-    return this.#source.deliver(batch && isHole(batch) ? queue.next : first, batch?.records ?? Buffer.of())
+    this.#source.begin(batch && isHole(batch) ? queue.next : first, batch?.records ?? Buffer.of())
   }
 }

@@ -1,35 +1,45 @@
 import type { Clock, Timer } from '../base/time/clock.ts'
-import { setDeadline } from '../base/time/deadline.ts'
 
 /** How long a member may make no progress before nobody waits for it. It covers a long pause for garbage collection, and a dial. */
 export const PROGRESS_LIMIT_MS = 5_000
+/** The time is counted in steps, so that a pause of this process uses up at most one of them. */
+const STEP_MS = 250
 
-/** The time limit for one other member. Once it is over, it stays so until that member makes progress. So it delays callers once. */
+/**
+ * The one timer for a member that owes something and makes no progress. Once the limit is over, it stays so until that member makes
+ * progress. So it delays callers once.
+ */
 export class Patience {
-  isOver = false
+  silentMs = 0
   readonly #clock: Clock
-  readonly #onOver: () => void
+  readonly #onStep: () => void
   #timer: Timer | undefined
 
-  constructor(clock: Clock, onOver: () => void) {
+  /** @param onStep - called whenever `silentMs` has grown. The time goes on only if it calls `expect` again */
+  constructor(clock: Clock, onStep: () => void) {
     this.#clock = clock
-    this.#onOver = onOver
+    this.#onStep = onStep
+  }
+
+  get isOver(): boolean {
+    return this.silentMs >= PROGRESS_LIMIT_MS
   }
 
   /** The member owes something. Does nothing if the time runs already. */
   expect(): void {
-    this.#timer ??= setDeadline(this.#clock, this.#expire, PROGRESS_LIMIT_MS)
+    this.#timer ??= this.#clock.setTimer(this.#step, STEP_MS)
   }
 
   /** The member has made progress, or owes nothing any more. */
   reset(): void {
     this.#timer?.cancel()
     this.#timer = undefined
-    this.isOver = false
+    this.silentMs = 0
   }
 
-  readonly #expire = (): void => {
-    this.isOver = true
-    this.#onOver()
+  readonly #step = (): void => {
+    this.#timer = undefined
+    this.silentMs += STEP_MS
+    this.#onStep()
   }
 }

@@ -11,7 +11,7 @@ import type { PubSubDriver } from '../tracker/pubsub-port.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import type { AnyTopics, MetaOf } from '../tracker/types.ts'
 import { WIRE_LIMITS } from '../wire/limits.ts'
-import type { PubSubMember, User } from './member.ts'
+import type { OwnMember, User } from './member.ts'
 import { resolvePubSubOptions, type PubSubOptions } from './options.ts'
 import { draftOf } from './records.ts'
 import type { Listener, Subscriber } from './topic-listeners.ts'
@@ -28,9 +28,9 @@ const PUBLISH_OPTIONS = ['event', 'to']
  */
 export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
   readonly #local: LocalNode
-  readonly #member: PubSubMember
+  readonly #member: OwnMember
   readonly #user: User
-  readonly #subscriber: Subscriber = { ends: new Set(), onlyOf: undefined }
+  readonly #subscriber: Subscriber = { ends: new Set(), ownFirst: 0, ownEnd: Infinity }
   readonly #watchers = new Set<() => void>()
   readonly #ready: PromiseWithResolvers<boolean> = Promise.withResolvers()
   readonly #detach: () => void
@@ -60,11 +60,12 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
     // A node that finds its id in use by another process closes without hooks.
     this.#detach = local.tracker.attach({ close: () => this.#close() })
     this.#member.join(this.#user)
+    this.#subscriber.ownFirst = this.#member.receiver?.own.closedEnd ?? 0
   }
 
-  /** True after `close`, and when the node is closing. */
+  /** True after `close`, and when the node is closing. A listener that gets the last messages still sees false, because it may answer. */
   get closed(): boolean {
-    return this.#state !== 'open' || this.#local.tracker.closed
+    return (this.#state !== 'open' || this.#local.tracker.closed) && !this.#isAnswering
   }
 
   /** @internal The id of this node. */
@@ -94,7 +95,7 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
   }
 
   /**
-   * Calls the listener with each message of the topic. It is local, and counts at once. If the listener throws, the other
+   * Calls the listener with each message of the topic. It counts at once. If the listener throws, the other
    * subscribers still get the message, and the error surfaces as `uncaughtException`. Nothing waits for an async listener.
    *
    * Throws `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_LIMIT_EXCEEDED` and `ROLLCALL_CLOSED`.
@@ -114,10 +115,11 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
       throw argumentError('The listener', listener, 'must be a function')
     const until = monitorsOfSubscription(listener, options.until)
     if (until.some(({ closed }) => closed)) return subscription(() => undefined)
-    if (this.closed && !this.#isAnswering) throw closedError()
+    if (this.closed) throw closedError()
     const { receiver } = this.#member
     if (receiver === undefined || this.#user.options.publishOnly)
       throw argumentError('The topic', topic, 'a pubsub with the option publishOnly cannot subscribe')
+    this.#member.hasSubscribed = true
     return subscription(receiver.subscriptions.add(topic, listener as Listener, until, this.#subscriber))
   }
 
@@ -205,7 +207,7 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
   #close(): Promise<void> {
     if (this.#closing !== undefined) return this.#closing
     // A listener may call `close` again, before `#leave` has returned.
-    const { promise, resolve } = outsideRequests(() => Promise.withResolvers<void>())
+    const { promise, resolve }: PromiseWithResolvers<void> = outsideRequests(() => Promise.withResolvers())
     this.#closing = promise
     resolve(outsideRequests(() => this.#leave()))
     return promise
@@ -215,9 +217,9 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
     const member = this.#member
     const own = this.#subscriber.ends.size > 0 ? member.receiver?.own : undefined
     this.#state = 'delivering'
-    this.#subscriber.onlyOf = this.id
     this.#ready.resolve(false)
     member.sender.seal()
+    if (own !== undefined) this.#subscriber.ownEnd = own.closedEnd = own.queue.end
     const delivered = own?.queue.emptied()
     own?.deliver()
     if (own?.queue.awaited !== 0 && delivered !== undefined) await delivered

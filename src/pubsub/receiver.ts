@@ -5,6 +5,7 @@ import type { ListedEnd } from '../tracker/pubsub-port.ts'
 import { Inbox, type InboxOwner, type Incoming } from './inbox.ts'
 import { OwnMessages } from './own-messages.ts'
 import { keyOf } from './sender.ts'
+import { TopicHints } from './topic-hints.ts'
 import { TopicListeners } from './topic-listeners.ts'
 
 export interface ReceiverParts {
@@ -17,7 +18,8 @@ export interface ReceiverParts {
 export class Receiver implements InboxOwner {
   readonly local: LocalNode
   readonly end: PubSubEnd
-  readonly subscriptions = new TopicListeners()
+  readonly hints: TopicHints
+  readonly subscriptions: TopicListeners
   /** By `keyOf` of their senders. */
   readonly links = new Map<string, Inbox>()
   readonly own: OwnMessages
@@ -31,6 +33,8 @@ export class Receiver implements InboxOwner {
     this.local = local
     this.end = end
     this.#parts = parts
+    this.hints = new TopicHints(local.clock, (hint) => this.links.forEach((inbox) => inbox.tell(hint)))
+    this.subscriptions = new TopicListeners(local.clock, this.hints)
     this.own = new OwnMessages(this)
   }
 
@@ -86,6 +90,7 @@ export class Receiver implements InboxOwner {
   stop(): void {
     this.#isStopped = true
     this.own.stop()
+    this.hints.stop()
     for (const inbox of this.links.values()) inbox.stop()
     this.links.clear()
     this.#ready.resolve()

@@ -4,6 +4,8 @@ import { copyJson } from '../core/copy-json.ts'
 import type { NodeId } from '../core/frame.ts'
 import { invalid } from '../wire/check.ts'
 import { WIRE_LIMITS } from '../wire/limits.ts'
+import { bucketAt } from './buckets.ts'
+import { NameReader, writeName } from './record-names.ts'
 import type { Payload, PubSubMessage } from './types.ts'
 
 // A record is one message as bytes. PROTOCOL.md describes it.
@@ -13,6 +15,7 @@ export const MAX_PAYLOAD_BYTES = 4 * 1024 * 1024
 /** Leaves room for the header, the topic and the event. */
 export const MAX_RECORD_BYTES = MAX_PAYLOAD_BYTES + 1024
 const HEADER_BYTES = 8
+const names = new NameReader()
 
 const LIMITS = {
   maxBytes: MAX_PAYLOAD_BYTES,
@@ -24,7 +27,10 @@ const LIMITS = {
 
 /** A message that is checked, and ready to be written. */
 export interface Draft {
-  readonly text: string
+  readonly topic: string
+  readonly event: string
+  /** The payload as JSON, or the word for its bytes. */
+  readonly body: string
   readonly bytes: Uint8Array | undefined
   /** The length of its record, or more. */
   readonly mostBytes: number
@@ -45,20 +51,20 @@ export function draftOf(topic: string, event: string, payload: unknown): Draft {
       'ROLLCALL_LIMIT_EXCEEDED',
       `payload has ${size} bytes, the limit is ${MAX_PAYLOAD_BYTES}`,
     )
-  const mostBytes = HEADER_BYTES + 3 * (topic.length + event.length + 3) + size
-  return { text: `${topic}\t${event}\t${body}`, bytes, mostBytes }
+  return { topic, event, body, bytes, mostBytes: HEADER_BYTES + 3 * (topic.length + event.length + 3) + size }
 }
 
-export const lengthOf = ({ text, bytes }: Draft): number =>
-  HEADER_BYTES + Buffer.byteLength(text) + (bytes?.length ?? 0)
+export const lengthOf = ({ topic, event, body, bytes }: Draft): number =>
+  HEADER_BYTES + Buffer.byteLength(`${topic}\t${event}\t`) + Buffer.byteLength(body) + (bytes?.length ?? 0)
 
 /** Returns where the record ends. */
-export function writeRecord({ text, bytes }: Draft, target: Buffer, at: number): number {
-  const textBytes = target.write(text, at + HEADER_BYTES)
-  target.writeUInt32BE(textBytes, at)
+export function writeRecord({ topic, event, body, bytes }: Draft, target: Buffer, at: number): number {
+  const bodyAt = writeName(event, target, writeName(topic, target, at + HEADER_BYTES))
+  const textEnd = bodyAt + target.write(body, bodyAt)
+  target.writeUInt32BE(textEnd - at - HEADER_BYTES, at)
   target.writeUInt32BE(bytes?.length ?? 0, at + 4)
-  if (bytes !== undefined) target.set(bytes, at + HEADER_BYTES + textBytes)
-  return at + HEADER_BYTES + textBytes + (bytes?.length ?? 0)
+  if (bytes !== undefined) target.set(bytes, textEnd)
+  return textEnd + (bytes?.length ?? 0)
 }
 
 /** Where the record at this place ends. Throws `ROLLCALL_FRAME_INVALID`. */
@@ -69,22 +75,29 @@ export function endOfRecord(records: Buffer, at: number): number {
   return end
 }
 
+/** Whether one of these records, which this node has written, has its topic in one of the buckets. */
+export function hasTopicIn(records: Buffer, buckets: { has(bucket: number): boolean }): boolean {
+  for (let at = 0; at < records.length; at = endOfRecord(records, at))
+    if (buckets.has(bucketAt(records, at + HEADER_BYTES))) return true
+  return false
+}
+
 /** Decodes a record whose end was checked, if its topic is wanted. Throws `ROLLCALL_FRAME_INVALID`. */
 export function readRecord(
   records: Buffer,
   at: number,
   node: NodeId,
-  wanted: { has(topic: string): boolean },
+  wanted: { mayWant(bucket: number): boolean; has(topic: string): boolean },
 ): PubSubMessage | undefined {
-  const textEnd = at + HEADER_BYTES + records.readUInt32BE(at)
-  const text = records.toString('utf8', at + HEADER_BYTES, textEnd)
-  const afterTopic = text.indexOf('\t')
-  const afterEvent = text.indexOf('\t', afterTopic + 1)
-  if (afterEvent < 0) throw invalid('a published message lacks its topic or its event')
-  const topic = text.slice(0, afterTopic)
+  const topicAt = at + HEADER_BYTES
+  const bucket = bucketAt(records, topicAt)
+  if (!wanted.mayWant(bucket)) return undefined
+  const textEnd = topicAt + records.readUInt32BE(at)
+  const topic = names.read(records, topicAt, textEnd, bucket)
   if (!wanted.has(topic)) return undefined
-  const event = text.slice(afterTopic + 1, afterEvent)
-  const body = text.slice(afterEvent + 1)
+  // A program has few events, so their first byte mostly tells them apart.
+  const event = names.read(records, names.end, textEnd, records[names.end] ?? 0)
+  const body = records.toString('utf8', names.end, textEnd)
   if (body !== 'Buffer' && body !== 'bytes') return new Message(topic, event, parse(body), node, body)
   // A copy, because a listener that keeps or changes the bytes must not keep or change the whole batch.
   const bytes = records.subarray(textEnd, textEnd + records.readUInt32BE(at + 4))

@@ -18,6 +18,7 @@ export interface MessageSenderParts {
   readonly listed: () => readonly ListedEnd[]
   /** Undefined if this node only publishes. */
   readonly own: () => OwnMessages | undefined
+  readonly mayLackMembers: () => boolean
   /** Calls no code of the program. */
   readonly drop: (reason: DropReason, count: number, node?: NodeId) => void
   /** The queue of this member has begun to overflow. Never called from within `publish`. */
@@ -33,8 +34,9 @@ interface Addressee {
 interface Early {
   readonly queue: BatchQueue
   /** The receivers that have got them, by `keyOf`. One that is forgotten and returns must not get them again. */
-  readonly served: Map<string, Addressee>
+  readonly served: Map<string, Outbox>
   hasOwnReceiver: boolean
+  isForOthers: boolean
 }
 
 /** Gives the batches of this node to the outbox of each member. */
@@ -51,7 +53,12 @@ export class MessageSender {
   readonly #overflowing: NodeId[] = []
   #listed: readonly ListedEnd[] | undefined
   /** Undefined once this node knows all members. */
-  #early: Early | undefined = { queue: new BatchQueue(), served: new Map(), hasOwnReceiver: false }
+  #early: Early | undefined = {
+    queue: new BatchQueue(),
+    served: new Map(),
+    hasOwnReceiver: false,
+    isForOthers: false,
+  }
   /** When the last batch was made. */
   #publishedAt: number | undefined
   #series = 0
@@ -63,18 +70,25 @@ export class MessageSender {
     this.end = end
     this.#parts = parts
     this.#self = { node: local.tracker.id, name: local.tracker.name }
-    this.#batches = new BatchWriter(local.clock, (batch) => this.#hand(batch))
+    this.#batches = new BatchWriter(local.clock, {
+      hand: (batch) => this.#hand(batch),
+      memberOf: (to) => [this.#self, ...this.links.values()].find(({ name }) => name === to)?.node ?? to,
+    })
   }
 
   /** @param mayThrow - a message that does not fit into this turn is refused with `ROLLCALL_LIMIT_EXCEEDED`, and not dropped */
   publish(draft: Draft, to: string | undefined, mayThrow: boolean): void {
-    if (this.#isStopped) return this.#parts.drop('stopped', 1)
+    if (this.#isStopped) {
+      this.#parts.drop('stopped', 1)
+      return
+    }
     if (!this.#batches.add(draft, to, this.maxQueueBytes)) {
       if (mayThrow) throw burstError(this.maxQueueBytes)
       this.#batches.omit(to)
     }
+    if (this.#early !== undefined) this.#early.isForOthers ||= to !== this.#self.node
     this.#local.pubsub.counts.sent++
-    return this.#writeSoon()
+    this.#writeSoon()
   }
 
   /** Puts all that was published until now into the queues. */
@@ -84,22 +98,22 @@ export class MessageSender {
 
   /** Whether messages wait for members that are still unknown. */
   get isHolding(): boolean {
-    return this.#early !== undefined && this.#early.queue.end + this.#batches.count > 0
+    return this.#early?.isForOthers === true
   }
 
-  /**
-   * Keeps no more messages for unknown members, and counts those that nobody has got.
-   *
-   * @param hasJoined - false if there may well be members that this node has not found
-   */
-  stopHolding(hasJoined: boolean): void {
+  get isWaitingForMembers(): boolean {
+    return this.#early !== undefined
+  }
+
+  /** Keeps no more messages for unknown members, and counts those that nobody has got. */
+  stopHolding(): void {
     this.seal()
     this.update()
     if (this.#early === undefined) return
     const { queue, served, hasOwnReceiver } = this.#early
     this.#early = undefined
-    const reached = [...served.values()]
-    const isFound = hasJoined || reached.length > 0
+    const reached = [...served.values()].filter(({ isUnserved }) => !isUnserved)
+    const isFound = !this.#parts.mayLackMembers() || reached.length > 0
     const isGiven = (batch: Batch): boolean =>
       reached.some((each) => this.#isFor(batch, each)) ||
       (hasOwnReceiver && (isFound || batch.to !== undefined) && this.#isFor(batch, this.#self))
@@ -113,12 +127,12 @@ export class MessageSender {
     this.seal()
     this.update()
     const isAsked = ({ node }: Addressee): boolean => only === undefined || node === only
-    const waits = [
+    const waits = outsideRequests(() => [
       // Otherwise a loop of `publish` and `flush` would starve the event loop while nobody receives.
       this.#turn && sleep(this.#local.clock, 0),
       ...this.links.values().map((outbox) => (isAsked(outbox) ? outbox.flushed() : undefined)),
       isAsked(this.#self) ? this.#parts.own()?.queue.emptied() : undefined,
-    ].filter((wait) => wait !== undefined)
+    ]).filter((wait) => wait !== undefined)
     if (waits.length > 0) this.#writeSoon()
     await Promise.all(waits)
   }
@@ -145,7 +159,7 @@ export class MessageSender {
 
   stop(): void {
     this.#isStopped = true
-    this.stopHolding(this.#local.catchingUp.knowsCluster)
+    this.stopHolding()
     this.#turn?.cancel()
     this.#turn = undefined
     // A member that has been cut off for the whole life of this sender cannot know of the loss.
@@ -164,8 +178,11 @@ export class MessageSender {
       this.links.delete(key)
     }
     for (const [key, end] of receivers) {
-      if (end.status === 'up') this.links.getOrInsertComputed(key, () => this.#newOutbox(end)).connect()
-      else this.#parts.drop('down', this.links.get(key)?.giveUp('down') ?? 0, end.node)
+      const isUp = end.status === 'up'
+      const outbox = isUp
+        ? this.links.getOrInsertComputed(key, () => this.#newOutbox(end))
+        : this.links.get(key)
+      this.#parts.drop('down', (isUp ? outbox?.returned() : outbox?.giveUp('down')) ?? 0, end.node)
     }
   }
 
@@ -175,7 +192,7 @@ export class MessageSender {
     const early = this.#early?.served.has(key) === false ? this.#early : undefined
     const outbox = new Outbox(this.#local, node, ids, early ? undefined : this.#publishedAt)
     if (early === undefined) return outbox
-    early.served.set(key, { node, name: outbox.name })
+    early.served.set(key, outbox)
     outbox.queue.skip(early.queue.first)
     this.#parts.drop('overflow', early.queue.first, node)
     for (const batch of early.queue.toArray()) this.#give(batch, outbox)
@@ -188,6 +205,9 @@ export class MessageSender {
     let isGiven = own !== undefined && this.#give(batch, own)
     for (const outbox of this.links.values()) if (this.#give(batch, outbox)) isGiven = true
     this.#publishedAt = batch.at
+    if (isGiven)
+      for (const outbox of this.links.values())
+        if (!outbox.isWanted && this.#isFor(batch, outbox)) outbox.missed += batch.count
     if (this.#early !== undefined) {
       this.#early.queue.push(batch, this.maxQueueBytes)
       this.#early.hasOwnReceiver ||= own !== undefined
@@ -202,6 +222,9 @@ export class MessageSender {
       queue.skip(batch.count)
       return false
     }
+    // Messages that only wait for a subscriber must not be the ones that an overflow drops.
+    if (member instanceof Outbox && !queue.hasRoomFor(batch, this.maxQueueBytes))
+      outsideRequests(() => member.hurry())
     const { isOverflowing } = queue
     this.#parts.drop('overflow', queue.push(batch, this.maxQueueBytes), node)
     if (isHole(batch)) this.#parts.drop('burst', batch.count, node)

@@ -5,6 +5,9 @@ import type { TopicListeners } from './topic-listeners.ts'
 
 /** After so much time in listeners for one sender, the event loop gets a turn: for probes, and for the other senders. */
 const SLICE_MS = 2
+/** The clock costs as much as a quick listener. While so many messages take less than `QUICK_MS`, it is read once for all. */
+const MAX_UNTIMED = 8
+const QUICK_MS = 0.1
 
 /** Where the messages of all senders go. */
 export interface Audience {
@@ -20,11 +23,23 @@ export class Source {
   /** The number of the next message. */
   next = 0
   readonly #audience: Audience
+  readonly #isOwn: boolean
+  /** The run of records that is being delivered, the place of the next one, and its number. */
+  #records: Buffer | undefined
+  #at = 0
+  #number = 0
+  /** The rest of that field of a piece, with its start at the end. */
+  #waits: number[] = []
+  #arrivedAt = 0
+  /** When a listener last had a message of this sender. Infinity until the clock is read. */
+  #deliveredAt = -Infinity
   #busyMs = 0
+  #untimed = 1
 
   constructor(audience: Audience, node: NodeId) {
     this.#audience = audience
     this.node = node
+    this.#isOwn = node === audience.local.tracker.id
   }
 
   /** No message below this number will come any more. */
@@ -35,26 +50,64 @@ export class Source {
     this.#audience.gap(this.node, count)
   }
 
-  /** Yields whenever the event loop needs a turn. Throws `ROLLCALL_FRAME_INVALID`. */
-  *deliver(first: number, records: Buffer): Generator<undefined, void> {
-    const { subscriptions, local } = this.#audience
+  /** Takes a run of records, in place of the rest of the last one. `deliver` must follow. */
+  begin(first: number, records: Buffer, waits: readonly number[] = []): void {
+    this.#records = records
+    this.#at = 0
+    this.#number = first
+    this.#waits = waits.toReversed()
+    if (waits.length > 0) this.#arrivedAt = this.#audience.local.clock.now()
     this.skipTo(first)
+  }
+
+  /** Returns false if the event loop needs a turn before the next call. Throws `ROLLCALL_FRAME_INVALID`. */
+  deliver(): boolean {
+    const { subscriptions, local } = this.#audience
+    const records = this.#records
+    if (records === undefined) return true
     let before = local.clock.now()
-    for (let at = 0, number = first; at < records.length; number++) {
-      const start = at
-      at = endOfRecord(records, start)
-      if (number !== this.next) continue
-      const message = readRecord(records, start, this.node, subscriptions)
-      this.next++
-      local.pubsub.counts.received++
-      if (message !== undefined) subscriptions.deliver(message)
+    for (let left = this.#untimed; this.#at < records.length;) {
+      const start = this.#at
+      this.#at = endOfRecord(records, start)
+      const publishedBy = this.#publishedBy()
+      if (this.#number++ === this.next) {
+        const message = readRecord(records, start, this.node, subscriptions)
+        this.next++
+        local.pubsub.counts.received++
+        if (
+          message !== undefined &&
+          subscriptions.deliver(message, publishedBy, this.#isOwn ? this.next - 1 : undefined)
+        ) {
+          this.#deliveredAt = Infinity
+          left--
+        }
+      }
+      if (left > 0 && this.#at < records.length) continue
       const now = local.clock.now()
-      this.#busyMs += now - before
+      const tookMs = now - before
       before = now
+      this.#deliveredAt = Math.min(this.#deliveredAt, now)
+      left = this.#untimed = tookMs < QUICK_MS ? Math.min(MAX_UNTIMED, this.#untimed + 1) : 1
+      this.#busyMs += tookMs
       if (this.#busyMs < SLICE_MS) continue
       this.#busyMs = 0
-      yield
-      before = local.clock.now()
+      return false
     }
+    this.#records = undefined
+    return true
+  }
+
+  /**
+   * A time by which the next record was surely published. Each delay on its way only makes that later. A subscription that a listener
+   * has added gets all further messages of this sender, as if none had waited.
+   */
+  #publishedBy(): number {
+    const waits = this.#waits
+    const count = waits.pop()
+    if (count === undefined) return Infinity
+    const waitedMs = waits.at(-1) ?? 0
+    if (count > 1) waits.push(count - 1)
+    else waits.pop()
+    return Math.max(this.#arrivedAt - waitedMs, this.#deliveredAt)
   }
 }

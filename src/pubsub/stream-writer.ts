@@ -1,45 +1,66 @@
 import Denque from 'denque'
 import { toError } from '../base/errors.ts'
+import { LinkWindow } from '../base/link-window.ts'
 import type { Clock } from '../base/time/clock.ts'
 import { MAX_PUBSUB_BYTES } from '../core/scale.ts'
 import type { Channel } from '../tracker/ports.ts'
-import { LinkWindow } from '../transports/shared/link-window.ts'
-import { encodePubSubMessage, type PubSubHello, type PubSubMessage } from '../wire/pubsub-message.ts'
+import {
+  encodePieceHead,
+  encodePubSubMessage,
+  type PubSubHello,
+  type PubSubHint,
+} from '../wire/pubsub-message.ts'
 import { isHole, type BatchQueue } from './batch-queue.ts'
+import { UnwantedMessages } from './unwanted-messages.ts'
 
-/** Probes and beats share the connection. They wait at most `queueMs` behind messages, or for 8 KiB on a very slow link. */
+/** Probes and beats share the link. They wait at most `queueMs` behind messages, or for 8 KiB on a very slow link. */
 const WINDOW = { firstBytes: 16 * 1024, leastBytes: 8 * 1024, queueMs: 200 }
 /** Leaves room for the other fields. */
-const MAX_PIECE_BYTES = MAX_PUBSUB_BYTES - 1024
-const NOTHING = Buffer.alloc(0)
+const MAX_PIECE_BYTES = MAX_PUBSUB_BYTES - 2048
 
 /** Writes a queue to one channel, only as fast as the receiver confirms it. */
 export class StreamWriter {
+  readonly channel: Channel
   /** Whether the receiver has answered the hello. */
   isOpen = false
   /** The end mark follows the last message. */
   mark: 'none' | 'due' | 'sent' = 'none'
-  readonly #channel: Channel
+  /** It only finishes the records that it has begun, because another channel is about to take over. */
+  isPausing = false
   readonly #queue: BatchQueue
   readonly #window: LinkWindow
+  readonly #unwanted: UnwantedMessages
   readonly #answers = new Denque<(clockMs: number) => void>()
-  /** The records that are being sent in pieces, and the number of the first one. */
-  #rest: Buffer = NOTHING
+  /** The records that are being sent in pieces, the number of the first one, and how long they have waited. */
+  #rest: Buffer[] = []
   #first = 0
+  #waits: number[] = []
   /** The receipts that were asked for confirm the messages below this number. */
   #askedEnd = 0
   #isBusy = false
+  #isStopped = false
 
   constructor(clock: Clock, channel: Channel, queue: BatchQueue, hello: PubSubHello) {
-    this.#channel = channel
+    this.channel = channel
     this.#queue = queue
+    this.#unwanted = new UnwantedMessages(clock, queue, () => this.hurry())
     this.#window = new LinkWindow(
       clock,
       () => new Promise<number>((answer) => this.#answers.push(answer)),
       WINDOW,
     )
     this.#ask()
-    this.#send({ $case: 'hello', value: hello })
+    this.#send([encodePubSubMessage({ $case: 'hello', value: hello })])
+  }
+
+  /** Whether the receiver owes a receipt. */
+  get isAsking(): boolean {
+    return this.#answers.length > 0
+  }
+
+  /** Whether all that was sent has arrived. */
+  get isIdle(): boolean {
+    return !this.isAsking && this.#rest.length === 0 && this.#askedEnd >= this.#queue.next
   }
 
   /** The oldest question has got its receipt. */
@@ -48,69 +69,100 @@ export class StreamWriter {
     this.#answers.shift()?.(clockMs)
   }
 
+  hinted(hint: PubSubHint): void {
+    this.#unwanted.hinted(hint)
+    this.write()
+  }
+
+  /** The messages that are in the queue now wait for no subscriber. */
+  release(): void {
+    this.#unwanted.release()
+  }
+
+  hurry(): void {
+    this.release()
+    this.write()
+  }
+
   /**
    * Sends what waits. A receipt costs as much as a message, so it asks for one only after half a window, or if somebody waits.
    *
    * @param asks - asks for a receipt in any case, unless all messages are covered by one
    */
   write(asks = false): void {
-    if (!this.isOpen || this.#isBusy || this.mark === 'sent' || !this.#window.hasRoom) return
+    if (!this.isOpen || this.#isBusy || this.#isStopped || this.mark === 'sent' || !this.#window.hasRoom)
+      return
     const queue = this.#queue
     const halfWindow = Math.floor(this.#window.bytes / 2)
     const pieceBytes = Math.min(MAX_PIECE_BYTES, halfWindow)
-    const followsHole = this.#rest.length === 0 && this.#skipHoles()
-    if (this.#rest.length === 0) this.#takeBatches(pieceBytes)
-    const data = this.#rest.subarray(0, pieceBytes)
-    const more = data.length < this.#rest.length
-    this.#rest = more ? this.#rest.subarray(pieceBytes) : NOTHING
-    this.#window.wrote(data.length)
-    const wanted = asks ? queue.next : queue.awaited
+    const followsHole = this.#rest.length === 0 && this.#takeBatches(pieceBytes)
+    // Several batches are taken only if they fit.
+    const [only] = this.#rest
+    const more = only !== undefined && only.length > pieceBytes
+    const data = more ? [only.subarray(0, pieceBytes)] : this.#rest
+    const bytes = data.reduce((sum, { length }) => sum + length, 0)
+    this.#rest = more ? [only.subarray(pieceBytes)] : []
+    this.#window.wrote(bytes)
+    const wanted = asks || this.isPausing ? queue.next : queue.awaited
     const isAwaited = !more && this.#askedEnd < wanted && wanted <= queue.next
     const ask = isAwaited || followsHole || this.#window.unaskedBytes >= halfWindow
     if (ask) {
       this.#askedEnd = more ? this.#first : queue.next
       this.#ask()
     }
-    if (ask || data.length > 0) this.#send({ $case: 'piece', value: { first: this.#first, data, more, ask } })
-    else if (this.mark === 'due') {
+    if (ask || bytes > 0) {
+      const waits = more ? [] : this.#waits
+      this.#send([encodePieceHead({ first: this.#first, more, ask, waits }, bytes), ...data])
+    } else if (this.mark === 'due' && queue.next === queue.end) {
       this.mark = 'sent'
-      this.#send({ $case: 'end', value: queue.end })
+      this.#send([encodePubSubMessage({ $case: 'end', value: queue.end })])
     }
   }
 
-  /** The number in the next piece shows them to the receiver, even if that piece is empty. */
-  #skipHoles(): boolean {
-    const queue = this.#queue
-    const { next } = queue
-    for (let batch; (batch = queue.peek()) !== undefined && isHole(batch);) queue.take()
-    return queue.next > next
+  stop(reason: Error): void {
+    this.#isStopped = true
+    this.release()
+    this.channel.abort(reason)
   }
 
-  /** Takes one batch, and further ones while they fit into the piece. */
-  #takeBatches(pieceBytes: number): void {
+  /**
+   * Takes one batch, and further ones while they fit into the piece. Returns true if it has passed a hole. The number in the next
+   * piece shows that to the receiver, even if the piece is empty.
+   */
+  #takeBatches(pieceBytes: number): boolean {
     const queue = this.#queue
-    const parts: Buffer[] = []
+    const { next } = queue
+    this.#first = next
+    if (this.#waits.length > 0) this.#waits = []
+    if (this.isPausing || next === queue.end || this.#unwanted.holds(pieceBytes)) return false
+    for (let batch; (batch = queue.peek()) !== undefined && isHole(batch);) queue.take()
     this.#first = queue.next
+    const parts = this.#rest
     for (let bytes = 0, batch; (batch = queue.peek()) !== undefined; queue.take()) {
       bytes += batch.records.length
       if (isHole(batch) || (parts.length > 0 && bytes > pieceBytes)) break
+      const waitedMs = this.#unwanted.waitOf(batch)
+      if (waitedMs !== undefined) this.#waits.push(batch.count, waitedMs)
       parts.push(batch.records)
     }
-    this.#rest = parts.length > 1 ? Buffer.concat(parts) : (parts[0] ?? NOTHING)
+    return this.#first > next
   }
 
   #ask(): void {
     void this.#window.ask().then(() => this.write())
   }
 
-  #send(message: PubSubMessage): void {
+  #send(parts: readonly Uint8Array[]): void {
+    const { channel } = this
+    const sent = channel.sendParts?.(parts) ?? channel.send(Buffer.concat(parts))
     this.#isBusy = true
-    const sent = (): void => {
-      this.#isBusy = false
-      this.write()
-    }
-    this.#channel
-      .send(encodePubSubMessage(message))
-      .then(sent, (error: unknown) => this.#channel.abort(toError(error)))
+    sent.then(this.#sent, this.#failed)
   }
+
+  readonly #sent = (): void => {
+    this.#isBusy = false
+    this.write()
+  }
+
+  readonly #failed = (error: unknown): void => this.channel.abort(toError(error))
 }

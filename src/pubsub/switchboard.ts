@@ -10,7 +10,7 @@ import type { Channel } from '../tracker/ports.ts'
 import type { ListedEnd, PubSubDriver, PubSubLink } from '../tracker/pubsub-port.ts'
 import { decodePubSubMessage, encodePubSubMessage } from '../wire/pubsub-message.ts'
 import { Losses } from './losses.ts'
-import { PubSubMember, type Board } from './member.ts'
+import { OwnMember, type Board } from './member.ts'
 import { PROGRESS_LIMIT_MS } from './patience.ts'
 import { Receiver } from './receiver.ts'
 import type { MessageSender } from './sender.ts'
@@ -23,7 +23,7 @@ const BROKEN_RULES: ReadonlySet<string> = new Set(['ROLLCALL_FRAME_INVALID', 'RO
 
 /** All pubsubs of one node. It announces their ends, follows those of other nodes, and leads each stream to its receiver. */
 export class Switchboard implements PubSubDriver, Board {
-  readonly members = new Map<string, PubSubMember>()
+  readonly members = new Map<string, OwnMember>()
   readonly losses: Losses
   readonly local: LocalNode
   readonly #ends = new Set<MessageSender | Receiver>()
@@ -47,7 +47,7 @@ export class Switchboard implements PubSubDriver, Board {
   }
 
   /** Throws `ROLLCALL_LIMIT_EXCEEDED`. */
-  memberOf(name: string): PubSubMember {
+  memberOf(name: string): OwnMember {
     if (
       this.members.has(name) ||
       this.#ends
@@ -55,7 +55,7 @@ export class Switchboard implements PubSubDriver, Board {
         .filter(({ end }) => end.role === 'sender')
         .toArray().length < MAX_NAMES
     )
-      return this.members.getOrInsertComputed(name, () => new PubSubMember(this, name))
+      return this.members.getOrInsertComputed(name, () => new OwnMember(this, name))
     const message = `a node may have pubsubs of ${MAX_NAMES} names, those that are closing included. Use topics instead`
     throw new RollcallError('ROLLCALL_LIMIT_EXCEEDED', message)
   }

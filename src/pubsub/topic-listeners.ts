@@ -1,10 +1,11 @@
 import { ChurnMap } from '../base/churn-map.ts'
 import { inThisContext } from '../base/context.ts'
 import { guarded } from '../base/owned-callbacks.ts'
+import type { Clock } from '../base/time/clock.ts'
 import { throwUncaught } from '../base/uncaught.ts'
-import type { NodeId } from '../core/frame.ts'
 import { canWrite } from '../tracker/monitors/follow.ts'
 import type { MonitorState } from '../tracker/monitors/monitor-state.ts'
+import type { TopicHints } from './topic-hints.ts'
 import type { PubSubMessage } from './types.ts'
 
 export type Listener = (message: PubSubMessage) => void
@@ -13,20 +14,41 @@ export type Listener = (message: PubSubMessage) => void
 export interface Subscriber {
   /** The function that ends each of them. */
   readonly ends: Set<() => void>
-  /** While it closes, they get only the last messages of this node, whose id this is. */
-  onlyOf: NodeId | undefined
+  /** The numbers of this node's messages that they get. Those before are the backlog of a pubsub that closes. */
+  ownFirst: number
+  /** Finite while it closes. They then get no message of another node. */
+  ownEnd: number
+}
+
+interface Entry {
+  readonly serial: number
+  /** When it was added, on the clock of the node. */
+  readonly since: number
+  readonly send: Listener
+  readonly owner: Subscriber
 }
 
 /** The listeners of each topic. To add or remove one costs O(1). */
 export class TopicListeners {
   /** Whether a listener is running. */
   isDelivering = false
-  /** Each listener with its serial number, in the order in which they were added. */
-  readonly #topics = new ChurnMap<string, Map<Listener, number>>()
+  readonly #clock: Clock
+  readonly #hints: TopicHints
+  /** In the order in which they were added. */
+  readonly #topics = new ChurnMap<string, Set<Entry>>()
   #serial = 0
+
+  constructor(clock: Clock, hints: TopicHints) {
+    this.#clock = clock
+    this.#hints = hints
+  }
 
   has(topic: string): boolean {
     return this.#topics.has(topic)
+  }
+
+  mayWant(bucket: number): boolean {
+    return this.#hints.mayWant(bucket)
   }
 
   /** Returns a function that ends the subscription. */
@@ -34,30 +56,41 @@ export class TopicListeners {
     const { ends } = owner
     const call = guarded(listener, () => end())
     const send = inThisContext((message: PubSubMessage) => {
-      if (owner.onlyOf !== undefined && owner.onlyOf !== message.node) return
       if (until.every(canWrite)) call(message)
       else end()
     })
-    const listeners = this.#topics.get(topic) ?? new Map<Listener, number>()
+    const entry = { serial: this.#serial++, since: this.#clock.now(), send, owner }
+    const entries = this.#topics.get(topic) ?? new Set<Entry>()
     const end = (): void => {
       if (!ends.delete(end)) return
       for (const monitor of until) monitor.untie(dependent)
-      listeners.delete(send)
-      if (listeners.size === 0) this.#topics.delete(topic)
+      entries.delete(entry)
+      if (entries.size > 0) return
+      this.#topics.delete(topic)
+      this.#hints.remove(topic)
     }
     const dependent = { closed: end }
     for (const monitor of until) monitor.tie(dependent)
     ends.add(end)
-    this.#topics.set(topic, listeners.set(send, this.#serial++))
+    if (entries.size === 0) this.#hints.add(topic)
+    this.#topics.set(topic, entries.add(entry))
     return end
   }
 
-  /** A listener that is added meanwhile gets the next message. One that is removed gets no more. */
-  deliver(message: PubSubMessage): void {
+  /**
+   * A listener that is added meanwhile gets the next message. One that is removed gets no more. Returns whether there was one.
+   *
+   * @param publishedBy - the message was surely published by this time, so it is not for a later subscription
+   * @param ownNumber - its number, if it is a message of this node
+   */
+  deliver(message: PubSubMessage, publishedBy: number, ownNumber = Number.MAX_SAFE_INTEGER): boolean {
+    let hasListener = false
     const firstNew = this.#serial
     this.isDelivering = true
-    for (const [send, serial] of this.#topics.get(message.topic) ?? []) {
-      if (serial >= firstNew) break
+    for (const { serial, since, send, owner } of this.#topics.get(message.topic) ?? []) {
+      if (serial >= firstNew || since > publishedBy) break
+      if (ownNumber < owner.ownFirst || ownNumber >= owner.ownEnd) continue
+      hasListener = true
       try {
         send(message)
       } catch (error) {
@@ -65,5 +98,6 @@ export class TopicListeners {
       }
     }
     this.isDelivering = false
+    return hasListener
   }
 }

@@ -1,7 +1,7 @@
 /** What the messages of one turn of the event loop add to the fullest queue. Nothing can be sent before the turn ends. */
 export class TurnBytes {
   #forAll = 0
-  /** By the option `to`. */
+  /** By the member that the option `to` means. */
   readonly #forOne = new Map<string, number>()
   #mostForOne = 0
 

@@ -17,7 +17,7 @@ import type { PubSubEnd } from './membership/node-entry.ts'
 import { OwnNode } from './membership/own-node.ts'
 import { OwnerEntries } from './membership/owner-entries.ts'
 import type { ResolvedTrackerOptions } from './options.ts'
-import type { TransportEvents } from './ports.ts'
+import type { Channel, TransportEvents } from './ports.ts'
 import { PubSubPort } from './pubsub-port.ts'
 import { CatchingUp } from './sync/catching-up.ts'
 import { Excerpts } from './sync/excerpts.ts'
@@ -117,7 +117,9 @@ export class Engine {
       if (this.#state === 'running') this.#writeNodeEntry(ends)
     }
     const heard = (peer: NodeId): void => this.#detector.prober.heard(peer)
-    this.pubsub = new PubSubPort(known, { transport, load, report, heard, announce })
+    const heardOn = (peer: NodeId, { isSocket }: Channel): void =>
+      isSocket === true ? this.#detector.prober.heardBeside(peer) : heard(peer)
+    this.pubsub = new PubSubPort(known, { transport, load, report, heard: heardOn, announce })
     const described = (owner: NodeId): void => this.pubsub.driver?.described(this.pubsub.endsOf(owner))
     this.#broadcaster = new Broadcaster(options, {
       writer: this.#self.writer,

@@ -23,6 +23,10 @@ export interface Channel {
    * messages count as progress.
    */
   onProgress?(listener: (bytes: number, direction: 'sent' | 'received') => void): void
+  /** @internal As `send`, for a message that is in several parts. It saves a copy. */
+  sendParts?(parts: readonly Uint8Array[]): Promise<void>
+  /** @internal It has a socket of its own, which can fail while the connection to the peer works, and the other way round. */
+  readonly isSocket?: boolean
 }
 
 /**
@@ -262,6 +266,8 @@ interface Dialling {
    * it, a pubsub reaches only those members that are neighbours anyway.
    */
   keepConnected?(peers: readonly NodeId[]): void
+  /** @internal As `open` for the purpose `pubsub`, on a socket of its own. A failure says nothing about the peer. */
+  readonly openSocket?: ((peer: NodeId, signal: AbortSignal) => Promise<Channel>) | undefined
   /** @internal Like `checkAddresses`, but it waits as long as `checkAlive`, which allows for a slow link. */
   isAccepting?(peer: NodeId): Promise<boolean | undefined>
   /** @internal Opens a further connection to a neighbour, and closes it again. Resolves with true if it answered. Never rejects. */

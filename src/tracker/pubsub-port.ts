@@ -23,11 +23,12 @@ export interface PubSubLink {
   readonly behindMs: number
   /** Given up here for that member. */
   readonly dropped: number
-  /** Messages of that member that are known to have missed this node. */
-  readonly lost: number
   /** A socket of their own, or a stream of the transport. Undefined if there is no channel now, and for the own node. */
   readonly way: 'socket' | 'stream' | undefined
 }
+
+export const wayOf = (channel: Channel | undefined): PubSubLink['way'] =>
+  channel && (channel.isSocket === true ? 'socket' : 'stream')
 
 /** Messages that this node has given up, or has missed. */
 export interface PubSubLoss {
@@ -39,7 +40,7 @@ export interface PubSubLoss {
   readonly count: number
   /**
    * - `overflow`: more than `maxQueueBytes` waited for the member
-   * - `down`: the member went down before it had confirmed them
+   * - `down`: the member went down before it had confirmed them, or has returned after it was down
    * - `unconfirmed`: the sender closed before that
    * - `burst`: the messages of one turn exceeded `maxQueueBytes`, and `publish` was not allowed to throw
    * - `stopped`: the node had left
@@ -72,11 +73,14 @@ export interface PubSubDriver {
 }
 
 export interface PubSubParts {
-  readonly transport: Pick<Transport, 'id' | 'open' | 'neighbours' | 'allows' | 'keepConnected'>
+  readonly transport: Pick<
+    Transport,
+    'id' | 'open' | 'openSocket' | 'neighbours' | 'allows' | 'keepConnected'
+  >
   readonly load: Load
   readonly report: Report
   /** Something has arrived from a neighbour. It shows that the neighbour lives, even if its pongs wait behind messages. */
-  readonly heard: (peer: NodeId) => void
+  readonly heard: (peer: NodeId, channel: Channel) => void
   /** Writes the ends of this node into its `$node` entry. */
   readonly announce: (ends: readonly PubSubEnd[]) => void
 }

@@ -161,6 +161,7 @@ export class Readiness {
 
   #check(): void {
     this.#timer?.cancel()
+    this.#parts.catchingUp.noteSeeds()
     const why = this.unreadyReason
     const isOver = why === undefined || why === 'closed'
     if (isOver || this.#parts.catchingUp.seemsFirst())

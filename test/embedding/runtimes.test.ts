@@ -89,6 +89,27 @@ while (closed < 2) {
 console.log('closed')
 process.exit()`
 
+/** Exchanges short and long messages with the other runtime, and prints how many have come in order, and on which way. */
+const MEMBER = `import { createRegistry } from 'rollcall'
+import { createPubSub } from 'rollcall/pubsub'
+
+const range = '127.0.0.1:7400-7401'
+const registry = await createRegistry({ listen: range, join: range, secret: 'a secret of this test' })
+const pubsub = createPubSub(registry)
+const [other, last] = [Promise.withResolvers(), Promise.withResolvers()]
+let count = 0
+pubsub.subscribe('hello', ({ node }) => node === registry.tracker.id || other.resolve())
+pubsub.subscribe('numbers', ({ node, payload: [number] }) => {
+  if (node !== registry.tracker.id && number === count && ++count === 5_000) last.resolve()
+})
+setInterval(() => pubsub.publish('hello', 0), 100)
+await other.promise
+for (let number = 0; number < 5_000; number++) pubsub.publish('numbers', [number, 'x'.repeat(number % 500 ? 10 : 300_000)])
+await Promise.all([pubsub.flush(), last.promise])
+const [{ members }] = await registry.pubsubs('default', { timeoutMs: 60_000 })
+const { sockets, streams } = members.find(({ node }) => node === registry.tracker.id)
+console.log(JSON.stringify({ count, sockets, streams, gaps: registry.diagnostics().pubsub.gaps }))`
+
 describe.each(RUNTIMES)('%s', (runtime) => {
   test('runs the two services of the README', async () => {
     const machine = await startMachine({ ...recipeFiles('billing.mjs'), 'orders.mjs': ORDERS })
@@ -111,6 +132,17 @@ describe.each(RUNTIMES)('%s', (runtime) => {
   test('closes the connection of a body that nobody can read any longer', async () => {
     const machine = await startMachine({ 'dropped.mjs': DROPPED })
     expect(await machine.run(`timeout -s KILL 60 ${runtime} dropped.mjs`)).toBe('closed')
+  })
+
+  test('exchanges messages with Node, on a stream', async () => {
+    const machine = await startMachine({ 'member.mjs': MEMBER })
+    for (const { lines } of [
+      await machine.start('node member.mjs'),
+      await machine.start(`${runtime} member.mjs`),
+    ]) {
+      await expect.poll(() => lines).toHaveLength(1)
+      expect(JSON.parse(lines[0]!)).toEqual({ count: 5_000, sockets: 0, streams: 1, gaps: 0 })
+    }
   })
 
   test('exchanges large entries and calls with Node, and serves the proxy, the HTTP API and the console', async () => {

@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import { Readable } from 'node:stream'
 import { readBody } from '../../src/http/requests/body.ts'
 import { readQueryString } from '../../src/http/requests/query-string.ts'
+import { WantedBuckets } from '../../src/pubsub/buckets.ts'
 import { draftOf, endOfRecord, readRecord, writeRecord } from '../../src/pubsub/records.ts'
 import { FramedChannel } from '../../src/transports/libp2p/channels/framed-channel.ts'
 import { decodeGossip } from '../../src/wire/gossip.ts'
@@ -30,7 +31,13 @@ export const PARSERS: Readonly<Record<string, Target>> = {
   sync: { inputs: sync, read: (bytes) => decodeSyncMessage(bytes, WIRE_LIMITS) },
   probe: { inputs: probe, read: decodeProbeMessage },
   view: { inputs: view, read: decodeViewMessage },
-  pubsub: { inputs: [publishedPiece()], read: readPublished },
+  pubsub: {
+    inputs: [
+      publishedPiece(),
+      encodePubSubMessage({ $case: 'hint', value: { all: false, added: [7, 300], removed: [9] } }),
+    ],
+    read: readPublished,
+  },
   findings: { inputs: [SAMPLE_VIEW], read: examineView },
   framing: { inputs: [framed(sync), framed(probe)], read: readFrames },
   query: {
@@ -55,15 +62,19 @@ function publishedPiece(): Uint8Array {
     0,
     drafts.reduce((at, draft) => writeRecord(draft, records, at), 0),
   )
-  return encodePubSubMessage({ $case: 'piece', value: { first: 7, data, more: false, ask: true } })
+  return encodePubSubMessage({
+    $case: 'piece',
+    value: { first: 7, data, more: false, ask: true, waits: [2, 900] },
+  })
 }
 
 function readPublished(bytes: Uint8Array): void {
   const message = decodePubSubMessage(bytes)
+  if (message?.$case === 'hint') new WantedBuckets().apply(message.value)
   const records = Buffer.from(message?.$case === 'piece' ? message.value.data : [])
   for (let at = 0, end; at < records.length; at = end) {
     end = endOfRecord(records, at)
-    JSON.parse(readRecord(records, at, 'b', { has: () => true })!.json)
+    JSON.parse(readRecord(records, at, 'b', { mayWant: () => true, has: () => true })!.json)
   }
 }
 

@@ -11,10 +11,8 @@ function fill({ pubsub }: Listening, first = 0, to?: string): number {
     try {
       pubsub.publish(TOPIC, number, { to })
     } catch (error) {
-      expect(error).toMatchObject({
-        code: 'ROLLCALL_LIMIT_EXCEEDED',
-        message: expect.stringMatching(/maxQueueBytes, which is 200000.*flush\(\)/),
-      })
+      expect(error).toMatchObject({ code: 'ROLLCALL_LIMIT_EXCEEDED' })
+      expect(String(error)).toMatch(/maxQueueBytes, which is 200000.*flush\(\)/)
       return number
     }
   }
@@ -55,6 +53,13 @@ it('messages for different members do not add up to a burst', () =>
     expect(() => a.pubsub.publish(TOPIC, payload, { to: b.node.id })).toThrow('flush()')
     await net.settle(a.pubsub.flush())
     expect([b.seen.length, c.seen.length]).toEqual([2, 2])
+  }))
+
+it('messages for the id and for the name of one member add up', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b] = await members(2, { net }, TIGHT)
+    a.pubsub.publish(TOPIC, new Uint8Array(120_000), { to: b.node.id })
+    expect(() => a.pubsub.publish(TOPIC, new Uint8Array(120_000), { to: 'b' })).toThrow('flush()')
   }))
 
 it.each(['offer', 'stop'])('%s drops the rest of a burst, and each member gets a gap', (way) =>
@@ -103,7 +108,7 @@ it('a slow member makes no publish throw, and its sender gets one problem each t
     expect(linksOf(a).filter(({ dropped }) => dropped > 0)).toMatchObject([
       { node: b.node.id, dropped: lost },
     ])
-    expect(linksOf(b).find(({ node }) => node === a.node.id)).toMatchObject({ lost, waiting: 0, behindMs: 0 })
+    expect(linksOf(b).find(({ node }) => node === a.node.id)).toMatchObject({ waiting: 0, behindMs: 0 })
     expect(warnings.filter((line) => line.includes('pubsub'))).toEqual([
       expect.stringContaining(`for the node b (${b.node.id}), for which more than maxQueueBytes waited`),
     ])

@@ -1,6 +1,9 @@
 import { expect } from 'vitest'
 import { createPubSub, type PubSub } from '../../src/pubsub/index.ts'
-import { cluster, simulate, type SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
+import { cluster, SimNode, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
+import { keptLog } from '../support/kept-log.ts'
+import { slowDown } from './members.ts'
+import { giveSockets, silence } from './simulated-sockets.ts'
 
 // Plays random faults on members that publish all the time, and compares what each one got with M1 to M5 of PROTOCOL.md.
 
@@ -8,7 +11,7 @@ export interface Story {
   readonly seed: number
   readonly nodes: number
   readonly realistic: boolean
-  /** Only what must lose nothing: clean stops, broken connections and short pauses. */
+  /** Only what must lose nothing: clean stops, broken connections, silent sockets and short pauses. */
   readonly isGentle: boolean
 }
 
@@ -17,6 +20,26 @@ interface Sent {
   readonly number: number
   readonly at: number
   readonly to: string | undefined
+  readonly topic: string
+}
+
+/** A subscription to one of `ROOMS`. */
+interface Visit {
+  readonly topic: string
+  readonly from: number
+  until: number
+  readonly got: Sent[]
+}
+
+/** A node that publishes one message and ends. */
+interface Job {
+  readonly startedAt: number
+  /** Whether its seed is one that no fault touches. */
+  readonly hasSeed: boolean
+  /** The indexes of the lives that have got its message, once for each delivery. */
+  readonly reached: number[]
+  readonly warnings: readonly string[]
+  dropped?: number
 }
 
 /** One pubsub, from its creation to its end. */
@@ -33,21 +56,29 @@ interface Life {
     | { readonly gap: string }
     | { readonly got: Sent; readonly node: string }
   ))[]
+  readonly visits: Visit[]
+  readonly sockets: ReturnType<typeof giveSockets>
   readyAt: number
+  endedAt: number
   isOver: boolean
 }
 
 /** No fault touches the first two nodes, or the link between them. */
 const SPARED = 2
 const STEP_MS = 250
+/** Their subscriptions come and go, so their messages often wait for a hint. */
+const ROOMS = ['red', 'green', 'blue']
 /** M4: an exchange with a frozen neighbour takes up to 10 s, and the wait for a stream 5 s. */
 const LONGEST_WAIT_MS = 20_000
+/** A silent socket takes up to 3.5 s to be replaced, and a short pause 1 s. */
+const DELAY_MS = 5_000
 /** P5, with the default options. */
 const HEALING_MS = 200_000
 const PERMDOWN_MS = 90_000
 
 class World {
   readonly lives: Life[] = []
+  readonly jobs: Job[] = []
   readonly #net: SimulatedNetwork
   readonly #nodes: readonly SimNode[]
   readonly #isGentle: boolean
@@ -78,7 +109,9 @@ class World {
         if (!node.alive && this.#chance(0.1)) await node.restart({ sameIdentity: this.#chance(0.5) })
         if (node.alive && !this.#current.has(node)) this.#begin(node)
         if (node.alive && this.#chance(0.3)) this.#publish(node, hasFaults)
+        if (node.alive && this.#chance(0.1)) this.#visit(node)
       }
+      if (hasFaults && this.#chance(0.01)) await this.#startJob()
       if (hasFaults && this.#chance(0.08)) this.#fault()
       await this.#net.run(this.#net.random.next() * 2 * STEP_MS)
       expect(this.#now - Math.min(this.#now, ...this.#flushes), 'M4: flush').toBeLessThan(LONGEST_WAIT_MS)
@@ -116,7 +149,10 @@ class World {
       known: new Set(),
       sent: [],
       log: [],
+      visits: [],
+      sockets: giveSockets(node),
       readyAt: Infinity,
+      endedAt: Infinity,
       isOver: false,
     }
     pubsub.watchMembers(() => listingsOf().forEach((each) => life.readyAt < Infinity && life.known.add(each)))
@@ -125,22 +161,52 @@ class World {
       const [sender, number] = payload as [number, number]
       life.log.push({ at: this.#now, got: this.lives[sender]!.sent[number]!, node: from })
     })
+    pubsub.subscribe('job', ({ payload }) => this.jobs[payload as number]!.reached.push(life.index))
     void pubsub.whenReady().then((isReady) => isReady && (life.readyAt = this.#now))
     this.lives.push(life)
     this.#current.set(node, life)
   }
 
+  #visit(node: SimNode): void {
+    const { pubsub, visits } = this.#current.get(node)!
+    const visit: Visit = { topic: this.#pick(ROOMS)!, from: this.#now, until: Infinity, got: [] }
+    const end = pubsub.subscribe(visit.topic, ({ payload }) => {
+      const [sender, number] = payload as [number, number]
+      visit.got.push(this.lives[sender]!.sent[number]!)
+    })
+    visits.push(visit)
+    this.#net.clock.setTimer(
+      () => {
+        visit.until = this.#now
+        end()
+      },
+      this.#pick([100, 1_500, 15_000])!,
+    )
+  }
+
+  /** Its seed may be stopped, frozen, or just restarted. */
+  async #startJob(): Promise<void> {
+    const seed = this.#pick(this.#nodes)!
+    const { logger, warnings } = keptLog()
+    const hasSeed = this.#nodes.indexOf(seed) < SPARED
+    const job: Job = { startedAt: this.#now, hasSeed, reached: [], warnings }
+    const number = this.jobs.push(job) - 1
+    const setup = { net: this.#net, name: `job${number}`, join: [seed.address], options: { logger } }
+    const node = await SimNode.start(setup)
+    const { tracker } = node
+    createPubSub(tracker, { publishOnly: this.#chance(0.5) }).publish('job', number)
+    void node.close().then(() => (job.dropped = tracker.diagnostics().pubsub.dropped))
+  }
+
   /** @param mayOverflow - it may publish more at once than a tight queue holds */
-  #publish(node: SimNode, mayOverflow: boolean): void {
-    const life = this.#current.get(node)!
+  #publish(node: SimNode, mayOverflow: boolean, life = this.#current.get(node)!): void {
     for (let left = mayOverflow && this.#chance(0.05) ? 50 : 2; left > 0; left--) {
       const to = this.#chance(0.2) ? this.#pick(this.#nodes)!.id : undefined
-      const number = life.sent.push({ life: life.index, number: life.sent.length, at: this.#now, to }) - 1
-      life.pubsub.offer(
-        'all',
-        [life.index, number, 'x'.repeat(mayOverflow && this.#chance(0.01) ? 40_000 : 100)],
-        { to },
-      )
+      const topic = this.#chance(0.5) ? 'all' : this.#pick(ROOMS)!
+      const number = life.sent.length
+      life.sent.push({ life: life.index, number, at: this.#now, to, topic })
+      const filling = 'x'.repeat(mayOverflow && this.#chance(0.01) ? 40_000 : 100)
+      life.pubsub.offer(topic, [life.index, number, filling], { to })
     }
     if (life.index >= SPARED || this.#flushes.has(this.#now)) return
     const at = this.#now
@@ -160,6 +226,7 @@ class World {
     const end = (stop: () => unknown): void => {
       this.#publish(node, true)
       life.isOver = true
+      life.endedAt = this.#now
       this.#current.delete(node)
       this.#busyUntil.set(node, Infinity)
       const at = this.#now
@@ -169,7 +236,17 @@ class World {
         this.#flushes.delete(at)
       })
     }
+    const withBacklog = (stop: () => unknown) => (): unknown => {
+      slowDown({ node, pubsub: life.pubsub }, 'slow')
+      for (let count = 0; count < 200; count++) life.pubsub.offer('slow', 0, { to: life.id })
+      this.#publish(node, false, life)
+      return stop()
+    }
+    const socket = this.#pick(life.sockets.opened.slice(-this.#nodes.length))
     const gentle = [
+      () => end(withBacklog(() => node.close())),
+      () => socket?.abort(new Error('reset')),
+      () => socket && silence(socket),
       () => end(() => node.close()),
       () => end(() => life.pubsub.close()),
       () => node.transport.sever(this.#pick(this.#nodes)!.id),
@@ -196,7 +273,9 @@ class World {
 function checkPair(sender: Life, receiver: Life, calmAt: number): void {
   const pair = `from ${sender.id} (${sender.index}) to ${receiver.id} (${receiver.index})`
   const isForIt = ({ to }: Sent): boolean => to === undefined || to === receiver.id
-  const due = sender.sent.filter((sent) => isForIt(sent) && sent.at > receiver.readyAt)
+  const due = sender.sent.filter(
+    (sent) => sent.topic === 'all' && isForIt(sent) && sent.at > receiver.readyAt,
+  )
   let [last, gapAt] = [-1, -Infinity]
   const checkMissed = (end: number): void => {
     const missed = due.findLast(({ number }) => number > last && number < end)
@@ -227,6 +306,35 @@ function checkPair(sender: Life, receiver: Life, calmAt: number): void {
   if (!receiver.isOver && isKnown) checkMissed(Infinity)
 }
 
+/** M1 and M2 for subscriptions that come and go. A message has `DELAY_MS` to arrive before its subscription ends. */
+function checkVisits(sender: Life, receiver: Life, calmAt: number): void {
+  for (const { topic, from, until, got } of receiver.visits) {
+    const visit = `${topic} from ${sender.id} (${sender.index}) to ${receiver.id} (${receiver.index}) at ${from}`
+    const ofSender = got.filter(({ life }) => life === sender.index)
+    const numbers = ofSender.map(({ number }) => number)
+    expect(numbers, `M1: ${visit}`).toEqual([...new Set(numbers)].sort((a, b) => a - b))
+    const start = Math.max(from, receiver.readyAt, calmAt)
+    const end = Math.min(until, receiver.endedAt) - DELAY_MS
+    const isDue = ({ to = receiver.id, at, ...sent }: Sent): boolean =>
+      sent.topic === topic && to === receiver.id && at > start && at < end
+    expect(
+      sender.sent.filter((sent) => isDue(sent) && !ofSender.includes(sent)),
+      `M2: ${visit}`,
+    ).toEqual([])
+  }
+}
+
+function checkJob({ startedAt, hasSeed, reached, warnings, dropped }: Job, lives: readonly Life[]): void {
+  const job = `the job at ${startedAt}`
+  expect(dropped, `M4: ${job} ends`).toBeDefined()
+  expect(reached, `M1: ${job}`).toEqual([...new Set(reached)])
+  const spared = lives.slice(0, SPARED).filter(({ readyAt }) => readyAt < startedAt)
+  if (hasSeed) for (const { index } of spared) expect(reached, `M1: ${job}`).toContain(index)
+  if (reached.length > 0) return
+  expect(dropped, `M3: ${job} counts its loss`).toBeGreaterThan(0)
+  expect(warnings.join(), `M3: ${job} logs its loss`).toContain('pubsub')
+}
+
 /** Returns the numbers of deliveries and gaps, so that a test can see that the story had some. */
 export async function checkStory({ seed, nodes: count, realistic, isGentle }: Story) {
   const totals = { deliveries: 0, gaps: 0 }
@@ -246,9 +354,12 @@ export async function checkStory({ seed, nodes: count, realistic, isGentle }: St
     for (const receiver of world.lives) {
       if (!receiver.isOver) expect(receiver.readyAt, `M2: ${receiver.id} is ready`).toBeLessThan(Infinity)
       for (const sender of world.lives)
-        checkPair(sender, receiver, sender.index < SPARED && receiver.index < SPARED ? 0 : calmAt)
+        for (const check of [checkPair, checkVisits])
+          check(sender, receiver, sender.index < SPARED && receiver.index < SPARED ? 0 : calmAt)
+      for (const { got } of receiver.visits) totals.deliveries += got.length
       for (const event of receiver.log) totals['gap' in event ? 'gaps' : 'deliveries']++
     }
+    for (const job of world.jobs) checkJob(job, world.lives)
     for (const [index, { log }] of world.lives.slice(0, SPARED).entries()) {
       const isWarm = (sent: Sent): boolean => sent.life < SPARED && sent.at > world.lives[index]!.readyAt
       const delays = log.map((event) => ('got' in event && isWarm(event.got) ? event.at - event.got.at : 0))

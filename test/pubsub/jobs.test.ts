@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest'
 import { cluster, simAddress, SimNode, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { keptLog } from '../support/kept-log.ts'
-import { listen, members, publishAll, TOPIC } from './members.ts'
+import { createPubSub } from '../../src/pubsub/index.ts'
+import { listen, members, publishAll, TOPIC, type Listening } from './members.ts'
 
 /** Starts a node that publishes one message and ends. Returns what it then knows. */
 async function runJob(net: SimulatedNetwork, publishOnly: boolean, flushes = true) {
@@ -9,9 +10,9 @@ async function runJob(net: SimulatedNetwork, publishOnly: boolean, flushes = tru
   const node = await SimNode.start({ net, name: 'job', join: [simAddress('a')], options: { logger } })
   const { tracker } = node
   const startedAt = net.clock.now()
-  const job = listen(node, { publishOnly })
-  publishAll(job, [1])
-  if (flushes) await net.settle(job.pubsub.flush())
+  const pubsub = createPubSub(tracker, { publishOnly })
+  pubsub.publish(TOPIC, 1)
+  if (flushes) await net.settle(pubsub.flush())
   await net.settle(node.close())
   return {
     ms: net.clock.now() - startedAt,
@@ -40,6 +41,59 @@ it.each(JOBS)('a job waits for a seed that restarts, and for the members to find
     expect(member.seen).toEqual([1])
   }),
 )
+
+it.each([true, false])(
+  'a job waits for the others if its restarting seed is a member (whenReady: %s)',
+  (waits) =>
+    simulate({ seed: 1, realistic: true }, async (net) => {
+      const { seed, member } = await withSeedAndMember(net)
+      await net.settle(seed.close())
+      const { logger, warnings } = keptLog()
+      const job = listen(await SimNode.start({ net, name: 'job', join: [seed.address], options: { logger } }))
+      await net.run(500)
+      member.node.stall(4_000)
+      await seed.restart({ sameIdentity: false })
+      const again = listen(seed)
+      if (waits) await net.settle(job.pubsub.whenReady())
+      publishAll(job, [1])
+      await net.settle(job.node.close())
+      expect([again.seen, member.seen, warnings]).toEqual([[1], [1], []])
+    }),
+)
+
+it('a job that has reached only its restarted seed says so, and counts no loss', () =>
+  simulate({ seed: 1, realistic: true }, async (net) => {
+    const [seed] = await cluster(1, { net })
+    seed!.crash()
+    const restarted: Listening[] = []
+    net.clock.setTimer(() => void seed!.restart().then(() => restarted.push(listen(seed!))), 500)
+    const { dropped, lines } = await runJob(net, true)
+    expect([restarted[0]!.seen, dropped, lines]).toEqual([[1], 0, [expect.stringContaining('only a seed')]])
+  }))
+
+it.each([
+  ['that has a subscriber', 0, false],
+  ['that has run for a while', 6_000, true],
+])('in a cluster of two, a pubsub does not wait for members on a node %s', (_, ms, publishOnly) =>
+  simulate({ seed: 1 }, async (net) => {
+    const [, node] = await cluster(2, { net, seeds: 1, logger: false })
+    await net.run(ms)
+    const alone = listen(node!, { publishOnly })
+    publishAll(alone, [1])
+    await net.settle(alone.pubsub.flush(), 500)
+    await net.run(10_000)
+    expect(node!.tracker.diagnostics().pubsub.dropped).toBe(Number(publishOnly))
+  }),
+)
+
+it('a message for the own node does not wait for a seed', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const alone = listen(await SimNode.start({ net, name: 'a', join: [simAddress('nobody')], options: {} }))
+    const { tracker } = alone.node
+    alone.pubsub.publish(TOPIC, 1, { to: tracker.id })
+    await net.settle(alone.node.close(), 1_500)
+    expect([alone.seen, tracker.diagnostics().pubsub.dropped]).toEqual([[1], 0])
+  }))
 
 it.each(JOBS)('a job waits for a seed that is paused: %o', (job) =>
   simulate({ seed: 1, realistic: true }, async (net) => {

@@ -106,13 +106,28 @@ it('while close delivers a backlog, timers run, only listeners may publish, and 
   simulate({ seed: 1 }, async (net) => {
     const [a, b] = await members(2, { net })
     slowDown(a)
-    a.pubsub.subscribe(TOPIC, ({ payload }) => payload === 99 && a.pubsub.publish(TOPIC, 'answer'))
+    a.pubsub.subscribe(
+      TOPIC,
+      ({ payload }) => payload === 99 && !a.pubsub.closed && a.pubsub.publish(TOPIC, 'answer'),
+    )
     publishAll(a, numbers(100))
     const closed = a.pubsub.close()
     expect(a.seen).toEqual([0])
     expect(() => publishAll(a, [-1])).toThrow('closed')
     b.pubsub.publish(TOPIC, 'late', { to: a.node.id })
     await net.settle(closed)
-    expect(a.seen.filter((each) => each !== 'answer')).toEqual(numbers(100))
+    expect(a.seen).toEqual(numbers(100))
     expect(b.seen).toEqual([...numbers(100), 'answer'])
+  }))
+
+it('a pubsub that closes with a backlog and the next one of its name each get their own messages', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a] = await members(1, { net })
+    slowDown(a)
+    publishAll(a, numbers(4))
+    void a.pubsub.close()
+    const next = listen(a.node)
+    publishAll(next, [4])
+    await net.run(100)
+    expect([a.seen, next.seen]).toEqual([numbers(4), [4]])
   }))

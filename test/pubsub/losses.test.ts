@@ -80,6 +80,18 @@ describe('M3: no loss is silent', () => {
     }),
   )
 
+  it('what is published while a member is down counts as dropped when it returns', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const [a, b] = await members(3, { net, logger: false })
+      b.node.stall(60_000)
+      await net.run(40_000)
+      publishAll(a, numbers(200))
+      await net.run(10_000)
+      expect(countsOf(a).dropped).toBe(0)
+      await net.run(30_000)
+      expect([countsOf(a).dropped, countsOf(b).lost]).toEqual([200, 200])
+    }))
+
   it('a member that was frozen while nothing was published gets no gap', () =>
     simulate({ seed: 1 }, async (net) => {
       const [a, b] = await members(3, { net })

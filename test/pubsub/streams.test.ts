@@ -20,7 +20,7 @@ function record(text: string, bytes = Buffer.of()): Buffer {
 
 const piece = (first: number, data: Buffer, more = false): PubSubMessage => ({
   $case: 'piece',
-  value: { first, data, more, ask: false },
+  value: { first, data, more, ask: false, waits: [] },
 })
 const numbered = (number: number): PubSubMessage => piece(number, record(`${TOPIC}\tmessage\t${number}`))
 
@@ -44,7 +44,10 @@ const withPeer = (scenario: (scene: Scene) => Promise<void>) =>
       const channel = await net.settle(peer.transport.open(node.id, 'pubsub', new AbortController().signal))
       const answers: string[] = []
       void (async () => {
-        for await (const bytes of channel.messages) answers.push(decodePubSubMessage(bytes)!.$case)
+        for await (const bytes of channel.messages) {
+          const kind = decodePubSubMessage(bytes)!.$case
+          if (kind !== 'hint') answers.push(kind)
+        }
       })().catch(() => answers.push('reset'))
       const hello = { sender: 'own', receiver, series: 1, first: 0, unsent: 0, ...fields }
       for (const message of [{ $case: 'hello', value: hello } as const, ...messages])

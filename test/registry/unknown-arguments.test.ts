@@ -105,6 +105,10 @@ const REGISTRY = {
     ({ registry }) => registry.examine({ signal: {} as never }),
     ({ registry }) => registry.examine({ timeoutMs: 'long' as never }),
   ],
+  pubsubs: [
+    ...withOptions(({ registry }, options) => registry.pubsubs(undefined, options)),
+    ({ registry }) => registry.pubsubs(7 as never),
+  ],
   unavailable: NONE,
   nodes: NONE,
   diagnostics: NONE,

@@ -82,6 +82,10 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
 
   override close(): void {
     if (this.#servers.namespaces.get(this.#name) === this) this.#servers.namespaces.delete(this.#name)
+    this.endAnswers()
+  }
+
+  endAnswers(): void {
     this.#answers.close()
   }
 

@@ -33,6 +33,8 @@ export interface Receiver {
   /** No rooms stand for the whole namespace. */
   hasSocketsIn(rooms: readonly Room[]): boolean
   receive(message: ClusterMessage): void
+  /** Answers no more requests, and frees their timers. */
+  endAnswers(): void
 }
 
 /** A message of the cluster adapter. The receiver sets `uid` to the node that has sent it. */
@@ -70,6 +72,7 @@ export class Servers {
     pubsub.on('close', () => {
       this.#warnings.stop()
       this.#forgetAbsent()
+      for (const namespace of this.namespaces.values()) namespace.endAnswers()
     })
   }
 
@@ -111,10 +114,10 @@ export class Servers {
     })
   }
 
-  /** Throws as `tell`. Returns the bytes that were sent. */
+  /** Throws as `tell`. Returns the bytes that were sent. It is no loss if the server that has asked has gone, or this one. */
   answer(to: string, requestId: string, answer: Answer): number {
     const bytes = encode([requestId, answer])
-    this.pubsub.offer('answer', bytes, { to })
+    if (this.others.includes(to)) this.pubsub.offer('answer', bytes, { to })
     return bytes.length
   }
 

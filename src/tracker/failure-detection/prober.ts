@@ -223,6 +223,11 @@ export class Prober {
     this.#ports.found(peer, HEARD)
   }
 
+  /** The peer sent something on a socket of its own. It lives, but the connection must still be probed. */
+  heardBeside(peer: NodeId): void {
+    this.#ports.found(peer, HEARD)
+  }
+
   /** Answers the probes of a peer until the channel ends. */
   answer(peer: NodeId, channel: Channel): Promise<void> {
     return answerProbes(channel, {

@@ -27,6 +27,8 @@ export interface CatchingUpParts {
 export class CatchingUp {
   readonly startedAt: number
   readonly seedSearch: SeedSearch
+  /** Whether all seeds had failed at some time before the first sync. */
+  wereSeedsDown = false
   readonly #options: ResolvedTrackerOptions
   readonly #parts: CatchingUpParts
   /** The function that ends each wait. */
@@ -133,15 +135,29 @@ export class CatchingUp {
     return (this.#firstSync ??= this.#until(() => !this.expectsFirstSync))
   }
 
-  /** Whether there is no cluster to join, or the first sync came from a node that had joined it. */
-  get knowsCluster(): boolean {
-    const { firstSyncAt, isFirstSyncInformed } = this.#parts.syncer
-    return firstSyncAt === undefined ? !this.expectsOthers : isFirstSyncInformed
+  /** Whether the first sync is still to come, although there should be a cluster. */
+  get lacksCluster(): boolean {
+    return this.#parts.syncer.firstSyncAt === undefined && this.expectsOthers && !this.seemsFirst()
+  }
+
+  /** Whether this node knows only one other, which knew nobody when they met, shortly before this time. A seed is so after a restart. */
+  hasMetLoneNode(at: number): boolean {
+    const { firstSyncAt = -Infinity, isFirstSyncInformed } = this.#parts.syncer
+    return !isFirstSyncInformed && this.#parts.known.membership.size <= 1 && at < firstSyncAt + MAX_WAIT_MS
+  }
+
+  /** No event says that all seeds have failed. So each wait for the first sync calls this while it polls. */
+  noteSeeds(): void {
+    this.wereSeedsDown ||= this.lacksCluster && !this.isJoining
   }
 
   /** Dials the seeds often until `isFound`, for at most `MAX_WAIT_MS`. */
   search(isFound: () => boolean): Promise<void> {
-    return isFound() ? Promise.resolve() : this.#until(isFound).then(this.seedSearch.begin())
+    const poll = (): boolean => {
+      this.noteSeeds()
+      return isFound()
+    }
+    return poll() ? Promise.resolve() : this.#until(poll).then(this.seedSearch.begin())
   }
 
   /** Sends the writes of this node as soon as `isWritten`, and resolves when the other nodes can be expected to have them. */

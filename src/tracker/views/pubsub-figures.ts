@@ -17,7 +17,7 @@ export class PubSubFigures {
   readonly #port: PubSubPort
   readonly #clock: Clock
   readonly #recent: LossRuns
-  /** By name. A link has this count too, but ends with its sender. */
+  /** By name. */
   readonly #lost = new BoundedMap<string, number>(MAX_COUNTED_NAMES)
 
   constructor(port: PubSubPort, clock: Clock) {
@@ -33,7 +33,7 @@ export class PubSubFigures {
   /** Cost: that of sorting the links. */
   view(self: NodeId, broadcastPeriodMs: number): ViewedPubSubs {
     const now = this.#clock.now()
-    const links = this.#port.links().map(({ lost: _lost, behindMs, way = null, ...link }): ViewedLink => ({
+    const links = this.#port.links().map(({ behindMs, way = null, ...link }): ViewedLink => ({
       ...link,
       behindMs: Math.round(behindMs),
       behind: behindMs > Math.max(MIN_BEHIND_MS, 3 * broadcastPeriodMs),

@@ -60,7 +60,7 @@ function fitIdentify(addresses: Multiaddr[]): Multiaddr[] {
 export async function defaultNodeSettings(
   options: ResolvedNode,
   mesh: ResolvedMesh,
-  { access, reports, gate, questions, fallback, connectionSecrets }: OwnParts,
+  { access, reports, gate, questions, fallback, connectionSecrets, sockets }: OwnParts,
 ): Promise<Libp2pOptions> {
   const { identityFile } = options
   const listen = await Promise.all(options.listen.map(resolveListenAddress))
@@ -80,12 +80,17 @@ export async function defaultNodeSettings(
   // libp2p's 10 s to open a stream must not overrule the options for a slower network.
   const negotiationMs = Math.max(10_000, Math.ceil(mesh.memberGraceMs))
   const longestDialMs = Math.ceil(MAX_PATIENCE * mesh.dialTimeoutMs)
+  const nonceMs = Math.min(MAX_NONCE_MS, mesh.dialTimeoutMs / 2)
+  const tcp = gate.transport({
+    firstBytesMs: () => (access.secrets.length > 0 ? nonceMs : longestDialMs),
+    takeMarked: sockets && ((socket) => sockets.take(socket)),
+  })
   return {
     start: false,
     privateKey,
     addresses: { listen: listen.map(multiaddrOf), announce: mesh.advertise.flat() },
     transports: [
-      withListeners(gate.transport(), listen, (where, cause) => {
+      withListeners(tcp, listen, (where, cause) => {
         if (mesh.advertise.length === 0) reports.unknownAddresses(where, cause)
       }),
     ],
@@ -95,7 +100,7 @@ export async function defaultNodeSettings(
       new SecretProtector({
         secretsFor: ({ direction, remoteAddr }) =>
           direction === 'inbound' ? access.secrets : fallback.next(remoteAddr),
-        timeoutMs: Math.min(MAX_NONCE_MS, mesh.dialTimeoutMs / 2),
+        timeoutMs: nonceMs,
         onMismatch: ({ direction, remoteAddr }, reason) => {
           // A failed dial is reported by the mesh, with the address that was dialled.
           if (direction === 'inbound') reports.refused(remoteAddr.toString(), reason)
@@ -106,7 +111,7 @@ export async function defaultNodeSettings(
       denyDialMultiaddr: () => false,
       denyInboundEncryptedConnection: (peer, connection) => {
         if (isRefused(peer.toString())) return true
-        gate.authenticated(connection.remoteAddr.toString())
+        gate.authenticated(endpointOf(connection.remoteAddr.toString()))
         return false
       },
       denyOutboundEncryptedConnection: (peer) => isRefused(peer.toString()),

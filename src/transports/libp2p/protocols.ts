@@ -3,8 +3,11 @@ import type { ChannelPurpose } from '../../tracker/ports.ts'
 /** Version of the protocol. Peers without a common version refuse each other: `ROLLCALL_PROTOCOL_MISMATCH`. */
 const VERSION = 2
 
+/** `socket`: the two nodes agree on a socket for messages. */
+export type StreamPurpose = ChannelPurpose | 'socket'
+
 /** The libp2p protocol of a purpose in a cluster. */
-export const protocolOf = (cluster: string, purpose: ChannelPurpose): string =>
+export const protocolOf = (cluster: string, purpose: StreamPurpose): string =>
   `/rollcall/${cluster}/${purpose}/${String(VERSION)}`
 
 /** The gossip topic of a cluster. */

@@ -14,7 +14,7 @@ import type {
   TransportEvents,
 } from '../../tracker/ports.ts'
 import { Channels } from './channels/channels.ts'
-import { topicOf } from './protocols.ts'
+import { topicOf, type StreamPurpose } from './protocols.ts'
 import { Gossip } from './mesh/gossip.ts'
 import { Watchdog } from './mesh/watchdog.ts'
 import type { ResolvedMesh } from './options.ts'
@@ -61,7 +61,7 @@ export class Libp2pTransport implements Transport {
     this.#origin = origin
     this.#keys = new Keys(stack.privateKey, options.cluster)
     this.#channels = new Channels(
-      stack,
+      origin,
       options.cluster,
       {
         maxMessageBytes: options.maxMessageBytes,
@@ -158,7 +158,16 @@ export class Libp2pTransport implements Transport {
     )
   }
 
-  async open(peer: NodeId, purpose: ChannelPurpose, signal: AbortSignal): Promise<Channel> {
+  open(peer: NodeId, purpose: ChannelPurpose, signal: AbortSignal): Promise<Channel> {
+    return this.#open(peer, purpose, signal)
+  }
+
+  /** @internal */
+  get openSocket(): Transport['openSocket'] {
+    return this.#origin.sockets && ((peer, signal) => this.#open(peer, 'socket', signal))
+  }
+
+  async #open(peer: NodeId, purpose: StreamPurpose, signal: AbortSignal): Promise<Channel> {
     try {
       signal.throwIfAborted()
       const [connection] = this.#peers.connections.openTo(peer)

@@ -1,6 +1,6 @@
 import Denque from 'denque'
 import type { Clock } from '../../base/time/clock.ts'
-import { LinkWindow } from './link-window.ts'
+import { LinkWindow } from '../../base/link-window.ts'
 
 /** All neighbours may share one slow link, so the smallest window is small. Beats come in bursts, so they may hold it longer than a sync. */
 const WINDOW = { firstBytes: 16 * 1024, leastBytes: 8 * 1024, queueMs: 1_000 }

@@ -305,6 +305,7 @@ export interface PubSubMessage {
     | //
     /** The receiver takes no more messages: it has read the end mark, or does not exist. */
     { readonly $case: "closed"; readonly value: boolean }
+    | { readonly $case: "hint"; readonly value: PubSubHint }
     | undefined;
 }
 
@@ -332,6 +333,16 @@ export interface PubSubPiece {
   readonly more: boolean;
   /** It asks for a receipt. */
   readonly ask: boolean;
+  /** Only without `more`. Pairs, from the first record on: so many records have waited for a subscriber for at least so many ms. */
+  readonly waits: readonly number[];
+}
+
+/** The buckets of the topics that have a subscriber. Each list rises, and has the difference to the bucket before, or to 0. */
+export interface PubSubHint {
+  /** The receiver wants all messages, as before its first hint. The next hint begins with no bucket. */
+  readonly all: boolean;
+  readonly added: readonly number[];
+  readonly removed: readonly number[];
 }
 
 export interface PubSubReceipt {
@@ -2510,6 +2521,9 @@ export const PubSubMessage: MessageFns<PubSubMessage> = {
       case "closed":
         writer.uint32(40).bool(message.kind.value);
         break;
+      case "hint":
+        PubSubHint.encode(message.kind.value, writer.uint32(50).fork()).join();
+        break;
     }
     return writer;
   },
@@ -2565,6 +2579,14 @@ export const PubSubMessage: MessageFns<PubSubMessage> = {
             }
 
             message.kind = { $case: "closed", value: reader.bool() };
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.kind = { $case: "hint", value: PubSubHint.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -2682,7 +2704,7 @@ export const PubSubHello: MessageFns<PubSubHello> = {
 };
 
 function createBasePubSubPiece(): PubSubPiece {
-  return { first: 0, data: new Uint8Array(0), more: false, ask: false };
+  return { first: 0, data: new Uint8Array(0), more: false, ask: false, waits: [] };
 }
 
 export const PubSubPiece: MessageFns<PubSubPiece> = {
@@ -2698,6 +2720,13 @@ export const PubSubPiece: MessageFns<PubSubPiece> = {
     }
     if (message.ask !== false) {
       writer.uint32(32).bool(message.ask);
+    }
+    if (message.waits.length !== 0) {
+      writer.uint32(42).fork();
+      for (const v of message.waits) {
+        writer.uint32(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -2746,6 +2775,120 @@ export const PubSubPiece: MessageFns<PubSubPiece> = {
 
             message.ask = reader.bool();
             continue;
+          }
+          case 5: {
+            if (tag === 40) {
+              message.waits.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 42) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.waits.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePubSubHint(): PubSubHint {
+  return { all: false, added: [], removed: [] };
+}
+
+export const PubSubHint: MessageFns<PubSubHint> = {
+  encode(message: PubSubHint, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.all !== false) {
+      writer.uint32(8).bool(message.all);
+    }
+    if (message.added.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.added) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    if (message.removed.length !== 0) {
+      writer.uint32(26).fork();
+      for (const v of message.removed) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PubSubHint {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePubSubHint() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.all = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag === 16) {
+              message.added.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.added.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 3: {
+            if (tag === 24) {
+              message.removed.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 26) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.removed.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

@@ -5,12 +5,12 @@ import { countOf, short, timeOf } from '../../observers/words.ts'
 const REASONS: ReadonlyMap<string, string> = new Map(
   Object.entries({
     overflow: 'more than maxQueueBytes waited',
-    down: 'the member went down',
+    down: 'the member was down',
     unconfirmed: 'the pubsub closed before the member confirmed',
     burst: 'one turn of the event loop published more than maxQueueBytes',
     stopped: 'the node had stopped',
     'not-joined': 'the node had not joined its cluster',
-    'no-member': 'the option to named no member',
+    'no-member': 'they were for no member that was up',
     gap: 'the sender gave up, or was killed or cut off',
   } satisfies Record<PubSubLoss['reason'], string>),
 )

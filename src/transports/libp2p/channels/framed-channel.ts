@@ -4,15 +4,8 @@ import type { Channel } from '../../../tracker/ports.ts'
 import { setDeadline } from '../../../base/time/deadline.ts'
 import { systemClock } from '../../../base/time/system.ts'
 import type { ByteStream } from '../stack/byte-stream.ts'
+import { END_MARK, FrameReader, HEADER_BYTES, headerOf } from './frames.ts'
 
-/** In place of a length: the sender has finished. Without it, a dropped connection would look like a clean end. */
-const END_MARK = 0xffff_ffff
-const HEADER_BYTES = 4
-/**
- * Messages are written in pieces. A slow link then shows progress, so that only a link without progress is a stall.
- * With its headers, a piece fits into one message of Noise, which has at most 65,535 bytes.
- */
-const PIECE_BYTES = 65_400
 /** How long a closed channel waits for its peer to close in order. After that the stream is reset. */
 const LINGER_MS = 5_000
 
@@ -20,7 +13,7 @@ type ProgressListener = Parameters<NonNullable<Channel['onProgress']>>[0]
 
 export interface ChannelLimits {
   readonly maxMessageBytes: number
-  /** How long the peer may neither send nor take anything, ms. */
+  /** How long the peer may neither send nor take anything, ms. May be `Infinity`. */
   readonly stallMs: number
   /** The peer may be silent between two messages for any time. */
   readonly mayBeIdle?: boolean
@@ -30,28 +23,9 @@ function syncError(why: string, cause?: unknown): RollcallError {
   return new RollcallError('ROLLCALL_SYNC_FAILED', why, { cause })
 }
 
-function header(length: number): Uint8Array {
-  return Uint8Array.of(length >>> 24, length >>> 16, length >>> 8, length)
-}
-
-/** `slice` of a Buffer shares its memory, which callers of a `Uint8Array` do not expect. */
-const plain = ({ buffer, byteOffset, length }: Uint8Array): Uint8Array =>
-  new Uint8Array(buffer, byteOffset, length)
-
-function concat(pieces: readonly Uint8Array[], length: number): Uint8Array {
-  const all = plain(Buffer.allocUnsafe(length))
-  let at = 0
-  for (const piece of pieces) {
-    all.set(piece, at)
-    at += piece.length
-  }
-  return all
-}
-
 /**
  * Sends whole messages over a stream of bytes.
  *
- * Each message is sent as its length (uint32, big endian) and its bytes. The length 0xFFFFFFFF ends one direction.
  * The channel breaks when the peer neither sends nor takes anything for `stallMs`.
  */
 export class FramedChannel implements Channel {
@@ -78,26 +52,35 @@ export class FramedChannel implements Channel {
   /** The stream itself ended after the end mark. */
   #hasStreamEnded = false
   #linger: NodeJS.Timeout | undefined
-  #buffered: Uint8Array = new Uint8Array(0)
+  readonly #frames: FrameReader
 
   /** @param heard - called whenever bytes have arrived */
   constructor(stream: ByteStream, limits: ChannelLimits, heard?: () => void) {
     this.#heard = heard
     this.#stream = stream
     this.#limits = limits
+    this.#frames = new FrameReader(limits.maxMessageBytes)
     this.done = new Promise((resolve) => (this.#resolveDone = resolve))
     this.messages = { [Symbol.asyncIterator]: () => this.#read() }
   }
 
-  async send(message: Uint8Array): Promise<void> {
+  send(message: Uint8Array): Promise<void> {
+    return this.sendParts([message])
+  }
+
+  sendParts(parts: readonly Uint8Array[]): Promise<void> {
     const { maxMessageBytes } = this.#limits
-    if (message.length > maxMessageBytes) {
-      const sizes = `${String(message.length)} bytes, maxMessageBytes is ${String(maxMessageBytes)}`
-      throw new RollcallError('ROLLCALL_LIMIT_EXCEEDED', `the message has ${sizes}`)
+    let length = 0
+    for (const part of parts) length += part.length
+    if (length > maxMessageBytes) {
+      const sizes = `${String(length)} bytes, maxMessageBytes is ${String(maxMessageBytes)}`
+      return Promise.reject(new RollcallError('ROLLCALL_LIMIT_EXCEEDED', `the message has ${sizes}`))
     }
-    if (this.#error !== undefined) throw this.#error
-    if (this.#closing !== undefined) throw syncError('the channel is closed')
-    const turn = this.#writing.then(() => this.#write(message.length, message))
+    if (this.#error !== undefined) return Promise.reject(this.#error)
+    if (this.#closing !== undefined) return Promise.reject(syncError('the channel is closed'))
+    const frame = [headerOf(length), ...parts]
+    if (this.#stream.writeParts !== undefined) return this.#stream.writeParts(frame, HEADER_BYTES + length)
+    const turn = this.#writing.then(() => this.#write(Buffer.concat(frame)))
     this.#writing = turn.catch(() => undefined)
     return turn
   }
@@ -129,7 +112,10 @@ export class FramedChannel implements Channel {
   #withStallTimeout<T>(work: Promise<T>, message: string, isTimed = true): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     const stalled = (): Error => this.#fail(syncError(message))
-    const timer = isTimed ? setDeadline(systemClock, stalled, this.#limits.stallMs) : undefined
+    const timer =
+      isTimed && this.#limits.stallMs < Infinity
+        ? setDeadline(systemClock, stalled, this.#limits.stallMs)
+        : undefined
     const end = (error?: Error): void => {
       timer?.cancel()
       this.#pending.delete(end)
@@ -142,28 +128,30 @@ export class FramedChannel implements Channel {
         end()
         resolve(value)
       },
-      (error: unknown) =>
-        end(this.#fail(error instanceof RollcallError ? error : syncError('the stream broke', error))),
+      (error: unknown) => end(this.#failWith(error)),
     )
     return promise
   }
 
-  async #write(length: number, message: Uint8Array): Promise<void> {
+  #failWith(error: unknown): Error {
+    return this.#fail(error instanceof RollcallError ? error : syncError('the stream broke', error))
+  }
+
+  async #write(frame: Buffer): Promise<void> {
     if (this.#error !== undefined) throw this.#error
-    let at = 0
-    do {
-      const part = message.subarray(at, at + Math.min(PIECE_BYTES, this.#stream.pieceBytes ?? Infinity))
-      const piece = at === 0 ? concat([header(length), part], HEADER_BYTES + part.length) : part.slice()
+    for (let at = 0; at < frame.length;) {
+      const { pieceBytes = Infinity } = this.#stream
+      const piece = frame.length <= pieceBytes && at === 0 ? frame : frame.subarray(at, at + pieceBytes)
       await this.#withStallTimeout(this.#stream.write(piece), 'the peer takes no data')
       this.#onProgress?.(piece.length, 'sent')
-      at += part.length
-    } while (at < message.length)
+      at += piece.length
+    }
   }
 
   async #finish(): Promise<void> {
-    await this.#writing
     try {
-      await this.#write(END_MARK, new Uint8Array(0))
+      await this.#writing
+      await this.#write(headerOf(END_MARK))
       await this.#withStallTimeout(this.#stream.closeWrite(), 'the peer takes no data')
     } catch {
       return
@@ -191,9 +179,9 @@ export class FramedChannel implements Channel {
   /** Reads and drops the remaining messages, so that the peer can finish sending and close in order. */
   async #drain(): Promise<void> {
     try {
-      while ((await this.#readMessage()) !== undefined);
-    } catch {
-      // The channel broke, which `done` reports already.
+      while (!this.#hasEnded) if (this.#takeMessage() === undefined) await this.#readMore()
+    } catch (error) {
+      this.#failWith(error)
     }
   }
 
@@ -206,11 +194,14 @@ export class FramedChannel implements Channel {
       this.#linger = undefined
     }
     try {
-      for (;;) {
-        const message = await this.#readMessage()
-        if (message === undefined) return
-        yield message
+      while (!this.#hasEnded) {
+        const message = this.#takeMessage()
+        if (message !== undefined) yield message
+        else if (this.#limits.stallMs < Infinity) await this.#readMore()
+        else if (!(this.#hasEnded as boolean)) this.#arrived(await this.#stream.chunks.next())
       }
+    } catch (error) {
+      throw this.#failWith(error)
     } finally {
       this.#reader = 'left'
       if (this.#closing !== undefined && !this.#hasEnded && this.#error === undefined) {
@@ -220,41 +211,26 @@ export class FramedChannel implements Channel {
     }
   }
 
-  /** Returns the next message, or undefined at the end mark. */
-  async #readMessage(): Promise<Uint8Array | undefined> {
-    if (this.#hasEnded) return undefined
-    const { buffer, byteOffset } = await this.#readBytes(HEADER_BYTES, this.#limits.mayBeIdle)
-    const length = new DataView(buffer, byteOffset).getUint32(0)
-    if (length === END_MARK) {
-      this.#hasEnded = true
-      void this.#readStreamEnd()
-      return undefined
-    }
-    const { maxMessageBytes } = this.#limits
-    if (length > maxMessageBytes) {
-      const sizes = `${String(length)} bytes, maxMessageBytes is ${String(maxMessageBytes)}`
-      throw this.#fail(new RollcallError('ROLLCALL_FRAME_LIMIT', `the peer sends a message of ${sizes}`))
-    }
-    return this.#readBytes(length)
+  /** Undefined if no whole message has arrived, and at the end mark. */
+  #takeMessage(): Uint8Array | undefined {
+    const message = this.#frames.take()
+    if (message !== 'end') return message
+    this.#hasEnded = true
+    void this.#readStreamEnd()
+    return undefined
   }
 
-  /** Reads exactly `count` bytes. Memory is allocated as bytes arrive, never for an announced length. */
-  async #readBytes(count: number, mayBeIdle = false): Promise<Uint8Array> {
-    const pieces = this.#buffered.length > 0 ? [this.#buffered] : []
-    let have = this.#buffered.length
-    while (have < count) {
-      const isTimed = have > 0 || !mayBeIdle
-      const step = await this.#withStallTimeout(this.#stream.chunks.next(), 'the peer sends no data', isTimed)
-      if (step.done === true)
-        throw this.#fail(syncError('the connection dropped before the peer closed the channel'))
-      pieces.push(step.value)
-      have += step.value.length
-      this.#heard?.()
-      this.#onProgress?.(step.value.length, 'received')
-    }
-    const all = pieces.length > 1 ? concat(pieces, have) : plain(pieces[0] ?? this.#buffered)
-    this.#buffered = all.subarray(count)
-    return all.subarray(0, count)
+  async #readMore(): Promise<void> {
+    if (this.#hasEnded) return
+    const isTimed = this.#frames.isInMessage || this.#limits.mayBeIdle !== true
+    this.#arrived(await this.#withStallTimeout(this.#stream.chunks.next(), 'the peer sends no data', isTimed))
+  }
+
+  #arrived(step: IteratorResult<Uint8Array>): void {
+    if (step.done === true) throw syncError('the connection dropped before the peer closed the channel')
+    this.#frames.add(step.value)
+    this.#heard?.()
+    this.#onProgress?.(step.value.length, 'received')
   }
 
   /** Reads until the stream itself ends. Otherwise libp2p would count the stream as open for ever. */

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/time/clock.ts'
-import { LinkWindow } from '../../shared/link-window.ts'
-import type { ByteStream } from '../stack/byte-stream.ts'
+import { LinkWindow } from '../../../base/link-window.ts'
+import { FRAME_BYTES, type ByteStream } from '../stack/byte-stream.ts'
 
 /**
  * A stream that sends no more than its first window needs no receipt, and most syncs are that small. On a link that is known to be full,
@@ -37,6 +37,10 @@ export class PacedStream implements ByteStream {
   }
 
   get pieceBytes(): number {
+    return Math.min(FRAME_BYTES, this.#stepBytes)
+  }
+
+  get #stepBytes(): number {
     return Math.floor(this.#window.bytes / PIECES_PER_WINDOW)
   }
 
@@ -47,7 +51,7 @@ export class PacedStream implements ByteStream {
     this.#freeBytes -= bytes.length
     if (this.#freeBytes >= 0) return
     if (!this.#isMeasured) await this.#measure()
-    if (window.unaskedBytes >= 2 * this.pieceBytes) void window.ask()
+    if (window.unaskedBytes >= 2 * this.#stepBytes) void window.ask()
     while (!window.hasRoom) await Promise.race(window.openReceipts)
   }
 

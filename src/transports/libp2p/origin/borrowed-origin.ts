@@ -20,6 +20,7 @@ export function borrowedOrigin(stack: CheckedStack, { advertise, cluster }: Reso
     addresses: new OwnAddresses(node, advertise, () => node.getMultiaddrs()),
     reports,
     access: undefined,
+    sockets: undefined,
     isShared: true,
     dial: (address, options) => node.dial(address, options),
     dialUnlessKnown: (_address, _isKnown, dial) => dial(),

@@ -2,6 +2,7 @@ import type { NodeId } from '../../../core/frame.ts'
 import type { DialResult } from '../dial-result.ts'
 import type { OwnAddresses } from './own-addresses.ts'
 import type { ProblemReports } from '../problem-reports.ts'
+import type { OwnSockets } from '../sockets/own-sockets.ts'
 import type { Access } from '../stack/access.ts'
 import type { Backlog } from '../stack/internals/gossip-backlog.ts'
 import type { NodeLike } from '../stack/libp2p-node.ts'
@@ -14,6 +15,8 @@ export interface NodeOrigin {
   readonly reports: ProblemReports
   /** Undefined: the transport does not control who may connect. */
   readonly access: Access | undefined
+  /** Undefined: all messages take streams of libp2p. */
+  readonly sockets: OwnSockets | undefined
   /**
    * Whether the connections may have other purposes. Then the transport closes and reports only those of seeds and members,
    * and leaves the peer store of libp2p alone.

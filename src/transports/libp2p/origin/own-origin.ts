@@ -6,6 +6,8 @@ import { OwnAddresses } from './own-addresses.ts'
 import { SecretFallback } from './secret-fallback.ts'
 import { resolveAccess, type ResolvedMesh, type ResolvedNode } from '../options.ts'
 import { ProblemReports } from '../problem-reports.ts'
+import { HAS_KEYED_TLS } from '../sockets/keyed-tls.ts'
+import { OwnSockets } from '../sockets/own-sockets.ts'
 import type { Access } from '../stack/access.ts'
 import { ConnectionSecrets } from '../stack/connection-secrets.ts'
 import { InboundGate } from '../stack/inbound-gate.ts'
@@ -25,14 +27,17 @@ export interface OwnParts {
   readonly questions: IdentityQuestions
   readonly fallback: SecretFallback
   readonly connectionSecrets: ConnectionSecrets
+  readonly sockets: OwnSockets | undefined
 }
 
 export function ownParts(options: ResolvedNode): OwnParts {
   const reports = new ProblemReports()
+  const gate = new InboundGate(options, (address, reason) => reports.refused(address, reason))
   return {
     access: options.access,
     reports,
-    gate: new InboundGate(options, (address, reason) => reports.refused(address, reason)),
+    gate,
+    sockets: HAS_KEYED_TLS ? new OwnSockets((from) => gate.authenticated(from)) : undefined,
     questions: new IdentityQuestions(),
     fallback: new SecretFallback(options.access),
     connectionSecrets: new ConnectionSecrets(options.access),
@@ -47,7 +52,7 @@ export interface OwnOrigin extends NodeOrigin {
 /** A libp2p node that was built with these parts. */
 export function ownOrigin(stack: CheckedStack, { advertise }: ResolvedMesh, parts: OwnParts): OwnOrigin {
   const { node, pubsub } = stack
-  const { access, reports, gate, questions, fallback, connectionSecrets } = parts
+  const { access, reports, gate, questions, fallback, connectionSecrets, sockets } = parts
   const checkAllow = (): void => {
     for (const item of access.rules.allow ?? [])
       if (!isLibp2pId(item)) reports.refused(item, noIdWarning('allow', item), 'ROLLCALL_INVALID_OPTION')
@@ -60,6 +65,7 @@ export function ownOrigin(stack: CheckedStack, { advertise }: ResolvedMesh, part
     ),
     reports,
     access,
+    sockets,
     isShared: false,
     dial: (address, options) => fallback.withEachSecret(() => node.dial(address, options)),
     async dialUnlessKnown(address, isKnown, dial) {

@@ -1,16 +1,18 @@
 import type { Stream } from '@libp2p/interface'
 
 /**
- * Yamux sends all that a stream holds as one frame, as far as the window allows. Other streams wait behind that frame, and a node
- * of 0.11.0 hangs up at one above 1 MiB.
+ * Yamux sends all that a stream holds as one frame, as far as the window allows. Other streams wait behind that frame. With its
+ * headers, one of this size fits into one message of Noise, which has at most 65,535 bytes.
  */
-const FRAME_BYTES = 64 * 1024
+export const FRAME_BYTES = 65_400
 
 /** A libp2p stream with back-pressure in both directions. */
 export interface ByteStream {
   /** Resolves when the stream has room again. Rejects when the stream is closed. Call it again only after that. */
   write(bytes: Uint8Array): Promise<void>
-  /** The size for the next `write`, if the stream prefers small ones. */
+  /** As `write`, for parts that nobody changes any more, with this length in all. It may be called at any time, and is not timed. */
+  writeParts?(parts: readonly Uint8Array[], length: number): Promise<void>
+  /** The size for the next `write`, if the stream prefers small ones. A slow link then shows its progress. */
   readonly pieceBytes?: number
   /** Received bytes. Ends when the peer closed its side or the connection dropped. Throws when the stream was reset. */
   readonly chunks: AsyncIterator<Uint8Array>

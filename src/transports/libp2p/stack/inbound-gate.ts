@@ -3,7 +3,8 @@ import { tcp } from '@libp2p/tcp'
 import { performance, setImmediate, setTimeout } from '../../../base/timers.ts'
 import { networkOf, RateLimiter } from '../../../base/rate-limiter.ts'
 import { systemClock } from '../../../base/time/system.ts'
-import { endpointOf } from '../addresses.ts'
+import type { Endpoint } from '../addresses.ts'
+import { Arrivals, type ArrivalRules } from './arrivals.ts'
 import { KEEP_ALIVE_MS } from './flood-check.ts'
 import { changeListeners, interceptSockets, type Guest, type Transports } from './internals/tcp-server.ts'
 
@@ -73,7 +74,8 @@ export class InboundGate {
   }
 
   /** The TCP transport of libp2p, whose listeners ask this gate. */
-  transport(): Transports {
+  transport(rules: ArrivalRules): Transports {
+    const arrivals = new Arrivals(rules)
     // Without `exclusive`, all workers of node:cluster would share one port. The types of libp2p do not know it.
     const listenOpts: object = { exclusive: true }
     // By default, libp2p closes a socket after 2 minutes of silence. With long periods, a healthy one is silent for longer.
@@ -87,22 +89,24 @@ export class InboundGate {
     return changeListeners(create, (listener) =>
       interceptSockets(
         listener,
-        (guest) => this.#arrived(guest),
-        () => this.#closeWaiting(),
+        (guest) => this.#arrived(guest, arrivals),
+        () => {
+          this.#closeWaiting()
+          arrivals.closeAll()
+        },
       ),
     )
   }
 
   /** A peer has proved its identity. */
-  authenticated(address: string): void {
-    const { host = '', port } = endpointOf(address) ?? {}
+  authenticated({ host = '', port }: Partial<Endpoint> = {}): void {
     const network = networkOf(host)
     const state = this.#hosts.get(network)
     state?.pending.delete(keyOf(host, port))
     if (state !== undefined) this.#forgetIfIdle(network, state)
   }
 
-  #arrived(guest: Guest): void {
+  #arrived(guest: Guest, arrivals: Arrivals): void {
     const { socket } = guest
     this.arrivals++
     const network = networkOf(socket.remoteAddress ?? '')
@@ -114,7 +118,7 @@ export class InboundGate {
       if (host.pending.get(key) === socket) host.pending.delete(key)
       this.#forgetIfIdle(network, host)
     })
-    host.waiting.push(guest)
+    host.waiting.push({ socket, admit: () => arrivals.sort(guest, () => host.pending.get(key) === socket) })
     if (host.waiting.length > MAX_WAITING) this.#close(network, host, host.waiting.shift()?.socket)
     if (host.next === undefined) this.#admitNext(network, host)
   }

@@ -87,6 +87,32 @@ describe('acknowledgements', () => {
     expect(timers()).toBe(0)
   })
 
+  test('that are open leave no timer on a server whose node closes', async () => {
+    const { all, io } = await startThree()
+    const timers = watchTimers()
+    const asked = new Promise((resolve) => all[1].client.once('ask', resolve))
+    const answers = io.to(all[1].socket.id).timeout(NEVER_MS).emitWithAck('ask')
+    await asked
+    await all[1].tracker.close()
+    await answers
+    expect(timers()).toBe(0)
+  })
+
+  test('for a server that has left are no loss', async () => {
+    const { all, io } = await startThree()
+    const [a, b] = all
+    const asked = new Promise<Ack>((resolve) => b.client.once('ask', resolve))
+    io.to(b.socket.id)
+      .timeout(NEVER_MS)
+      .emit('ask', () => undefined)
+    const ack = await asked
+    await a.tracker.close()
+    await expect.poll(() => b.io.of('/').adapter.serverCount()).toBe(2)
+    ack('late')
+    await expect.poll(() => callbacksOf(b.socket)).toBe(0)
+    expect(b.tracker.diagnostics().pubsub.dropped).toBe(0)
+  })
+
   test('that are too large are logged with their server, and the others still come', async () => {
     const { all, io } = await startThree({ maxHttpBufferSize: 1e7 })
     const [a, b, c] = all

@@ -13,7 +13,7 @@ const SURVEY_BYTES = 6 * 1024 * 1024
 const IDS = Array.from({ length: 200 }, (_, at) => `${at}`.padStart(52, '0'))
 const NAMES = Array.from({ length: 32 }, (_, at) => `${at}`.padStart(64, '0'))
 const MAX_BYTES = Math.floor(SURVEY_BYTES / IDS.length)
-const IDLE = { waiting: 0, waitingBytes: 0, behindMs: 0, dropped: 0, lost: 0, way: 'socket' } as const
+const IDLE = { waiting: 0, waitingBytes: 0, behindMs: 0, dropped: 0, way: 'socket' } as const
 
 const endsOf = (node: string): ListedEnd[] =>
   NAMES.map((name) => ({ name, node, role: 'receiver', id: name, status: 'up' }))

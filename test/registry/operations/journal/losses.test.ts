@@ -25,7 +25,7 @@ test('a loss is in the journal at once, with its member and its reason', () =>
     expect(lossesOf(a).map(({ text }) => text)).toEqual([
       'a dropped 148 messages of the pubsub chat for b: more than maxQueueBytes waited',
       'a may have missed messages of the pubsub chat from b: the sender gave up, or was killed or cut off',
-      'a dropped 1 message of the pubsub chat: the option to named no member',
+      'a dropped 1 message of the pubsub chat: they were for no member that was up',
     ])
     expect(a.registry.history('chat')).toEqual([])
     expect(a.registry.why('chat').before).toEqual([])

@@ -114,8 +114,8 @@ describe('messages', () => {
     )
   })
 
-  test('are written in pieces when they are large', async () => {
-    const stream = new FakeStream()
+  test('are written in pieces if the stream prefers that', async () => {
+    const stream = Object.assign(new FakeStream(), { pieceBytes: 65_400 })
     const channel = new FramedChannel(stream, { ...LIMITS, maxMessageBytes: 1_000_000 })
     const message = Uint8Array.from({ length: 200_000 }, (_, index) => index & 0xff)
     await channel.send(message)

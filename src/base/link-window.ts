@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/time/clock.ts'
+import type { Clock } from './time/clock.ts'
 
 /** A link may let a short burst pass at once. So the window is at most so many times what a receipt has confirmed. */
 const MAX_GROWTH = 4

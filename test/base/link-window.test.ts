@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { VirtualClock } from '../../src/testing/index.ts'
-import { LinkWindow } from '../../src/transports/shared/link-window.ts'
+import { LinkWindow } from '../../src/base/link-window.ts'
 
 function setUp() {
   const clock = new VirtualClock()

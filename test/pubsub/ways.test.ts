@@ -1,0 +1,67 @@
+import { expect, it } from 'vitest'
+import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
+import { linksOf, listen, numbers, publishAll, TOPIC, type Listening } from './members.ts'
+import { giveSockets, silence } from './simulated-sockets.ts'
+
+async function pair(net: SimulatedNetwork, isRefused = false) {
+  const nodes = await cluster(2, { net })
+  const sockets = Object.assign(giveSockets(nodes[0]!), { isRefused })
+  const [a, b] = nodes.map((node) => listen(node)) as [Listening, Listening]
+  await net.settle(Promise.all([a.pubsub.whenReady(), b.pubsub.whenReady()]))
+  await net.run(100)
+  return { a, b, sockets, way: () => linksOf(a).find(({ node }) => node === b.node.id)?.way }
+}
+
+it('a socket that goes silent is replaced within the time of flush, and tried again later', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { a, b, sockets, way } = await pair(net)
+    expect(way()).toBe('socket')
+    silence(sockets.opened[0]!)
+    publishAll(a, [1])
+    await net.settle(a.pubsub.flush(), 2_100)
+    expect([b.seen, way()]).toEqual([[1], 'stream'])
+    await net.run(1_100)
+    expect(way()).toBe('socket')
+    silence(sockets.opened[1]!)
+    publishAll(a, [2])
+    await net.run(3_600)
+    expect(b.seen).toEqual([1, 2])
+  }))
+
+it('an idle socket stays', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { a, sockets } = await pair(net)
+    a.pubsub.publish('unheard', 1)
+    await net.run(600_000)
+    expect(sockets.attempts).toBe(1)
+  }))
+
+it('sockets that cannot be opened are tried less and less often, and delay no message', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { a, b, sockets, way } = await pair(net, true)
+    publishAll(a, [1])
+    await net.run(10)
+    expect([b.seen, way()]).toEqual([[1], 'stream'])
+    await net.run(3_600_000)
+    expect(sockets.attempts).toBe(20)
+    sockets.isRefused = false
+    await net.run(300_000)
+    expect(way()).toBe('socket')
+    await net.run(61_000)
+    sockets.opened[0]!.abort(new Error('reset'))
+    await net.run(100)
+    expect([way(), sockets.opened.length]).toEqual(['socket', 2])
+  }))
+
+it('the change to a socket sends nothing twice, also in the middle of a long message on a slow link', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { a, b, sockets, way } = await pair(net, true)
+    net.setFaults(a.node, b.node, { bytesPerSecond: 100_000 })
+    const { bytes } = net.traffic.pubsub
+    sockets.isRefused = false
+    for (const number of numbers(10)) a.pubsub.publish(TOPIC, new Uint8Array(100_000).fill(number))
+    await net.settle(a.pubsub.flush())
+    expect(b.seen.map((each) => (each as Uint8Array)[0])).toEqual(numbers(10))
+    expect([way(), sockets.opened.length]).toEqual(['socket', 1])
+    expect(net.traffic.pubsub.bytes - bytes).toBeLessThan(1_010_000)
+  }))
