@@ -1,27 +1,15 @@
-import { once } from 'node:events'
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Redis } from 'ioredis'
-import type { ServerOptions, Socket } from 'socket.io'
+import type { ServerOptions } from 'socket.io'
+import type { WebSocket } from 'ws'
 import type * as Rollcall from '../../src/index.ts'
 import type * as PubSub from '../../src/pubsub/index.ts'
 import type * as SocketIo from '../../src/pubsub/socket-io/index.ts'
+import type { Message } from './message.ts'
+import { connectClient, serveSocketIo, serveWebSockets, type Door } from './sockets.ts'
 
 // Each system behind one interface. A process loads only the packages of its own.
-
-/** Every server subscribes to all of them. */
-export const TOPICS = Array.from({ length: 100 }, (_, at) => `room:${at}`)
-
-// A type, because an interface is not assignable to JSON.
-export type Message = {
-  readonly from: number
-  /** Counts the messages of its sender, from 0. A greeting has -1. */
-  readonly number: number
-  readonly sentAt: number
-  readonly text: string
-}
 
 export interface Settings {
   /** Of the broker. */
@@ -30,11 +18,16 @@ export interface Settings {
   readonly project?: string
   readonly secret?: string | undefined
   readonly join?: readonly string[]
+  /** Those to which this server subscribes. */
+  readonly topics: readonly string[]
+  /** Its messages go on to the sockets of another process. */
+  readonly hasSockets: boolean
 }
 
 export interface Bus {
   /** What the other servers join. */
   readonly addresses?: readonly string[]
+  readonly door?: Door | undefined
   publish(topic: string, message: Message, isBurst: boolean): void
 }
 
@@ -54,33 +47,51 @@ async function connectRedis({ port = 0 }: Settings, enableAutoPipelining = false
   return new Redis({ host: '127.0.0.1', port, enableAutoPipelining })
 }
 
-/** A server of Socket.IO with one client, which is in all rooms and runs in the same process. */
-async function socketIo(adapter: ServerOptions['adapter'], take: Take): Promise<Bus> {
-  const [{ Server }, { io }] = await Promise.all([import('socket.io'), import('socket.io-client')])
-  const http = createServer()
-  const server = new Server(http, { adapter })
-  await once(http.listen(0, '127.0.0.1'), 'listening')
-  const url = `http://127.0.0.1:${(http.address() as AddressInfo).port}`
-  io(url, { transports: ['websocket'] }).on('message', take)
-  const socket = await new Promise<Socket>((resolve) => server.once('connection', resolve))
-  await socket.join(TOPICS)
-  return { publish: (topic, message) => void server.to(topic).emit('message', message) }
+/** Unless it has sockets of another process, it has one client, which runs in the same process. */
+async function socketIo(adapter: ServerOptions['adapter'], settings: Settings, take: Take): Promise<Bus> {
+  const { server, door } = await serveSocketIo(adapter, settings.topics)
+  if (!settings.hasSockets) await connectClient(door, take)
+  return { door, publish: (topic, message) => void server.to(topic).emit('message', message) }
+}
+
+/** What a program with a broker does with a message: it parses it, or passes it to all its sockets. */
+async function readerOf(
+  settings: Settings,
+  take: Take,
+): Promise<{ readonly door?: Door; readonly read: (text: string) => void }> {
+  if (!settings.hasSockets) return { read: (text) => take(JSON.parse(text) as Message) }
+  const sockets = new Set<WebSocket>()
+  return {
+    door: await serveWebSockets((socket) => sockets.add(socket)),
+    read(text) {
+      const json = `{"payload":${text}}`
+      for (const socket of sockets) socket.send(json)
+    },
+  }
 }
 
 export const BUSES = {
   async pubsub(settings: Settings, take: Take): Promise<Bus> {
     const { createPubSub } = (await importBuilt(settings, 'pubsub/index')) as typeof PubSub
+    const { topics, hasSockets } = settings
     const tracker = await startTracker(settings)
     const pubsub = createPubSub<Record<string, Message>>(tracker)
-    for (const topic of TOPICS) pubsub.subscribe(topic, ({ payload }) => take(payload))
-    return { addresses: tracker.addresses, publish: (topic, message) => pubsub.publish(topic, message) }
+    const follow = (socket: WebSocket): void => {
+      for (const topic of topics) pubsub.subscribe(topic, ({ json }) => socket.send(json), { until: socket })
+    }
+    if (!hasSockets) for (const topic of topics) pubsub.subscribe(topic, ({ payload }) => take(payload))
+    return {
+      addresses: tracker.addresses,
+      door: hasSockets ? await serveWebSockets(follow) : undefined,
+      publish: (topic, message) => pubsub.publish(topic, message),
+    }
   },
 
   async adapter(settings: Settings, take: Take): Promise<Bus> {
     const { createAdapter } = (await importBuilt(settings, 'socket.io/index')) as typeof SocketIo
     const tracker = await startTracker(settings)
     return {
-      ...(await socketIo(createAdapter(tracker, { name: 'bench' }), take)),
+      ...(await socketIo(createAdapter(tracker, { name: 'bench' }), settings, take)),
       addresses: tracker.addresses,
     }
   },
@@ -88,9 +99,11 @@ export const BUSES = {
   /** Pipelining makes Redis faster in a burst, and slower for a single message. So it gets the better one for each. */
   async redis(settings: Settings, take: Take): Promise<Bus> {
     const [direct, pipelined] = [await connectRedis(settings), await connectRedis(settings, true)]
-    const subscriber = direct.duplicate().on('message', (_, text) => take(JSON.parse(text) as Message))
-    await subscriber.subscribe(...TOPICS)
+    const { door, read } = await readerOf(settings, take)
+    const subscriber = direct.duplicate().on('message', (_, text) => read(text))
+    await subscriber.subscribe(...settings.topics)
     return {
+      door,
       publish: (topic, message, isBurst) =>
         void (isBurst ? pipelined : direct).publish(topic, JSON.stringify(message)),
     }
@@ -98,16 +111,18 @@ export const BUSES = {
 
   async redisAdapter(settings: Settings, take: Take): Promise<Bus> {
     const { createAdapter } = await import('@socket.io/redis-adapter')
-    return socketIo(createAdapter(await connectRedis(settings, true), await connectRedis(settings)), take)
+    const adapter = createAdapter(await connectRedis(settings, true), await connectRedis(settings))
+    return socketIo(adapter, settings, take)
   },
 
-  async nats({ port = 0 }: Settings, take: Take): Promise<Bus> {
+  async nats(settings: Settings, take: Take): Promise<Bus> {
     const { connect } = await import('@nats-io/transport-node')
-    const connection = await connect({ servers: `127.0.0.1:${port}` })
-    for (const topic of TOPICS)
-      connection.subscribe(topic, { callback: (_, message) => take(message.json()) })
+    const connection = await connect({ servers: `127.0.0.1:${settings.port ?? 0}` })
+    const { door, read } = await readerOf(settings, take)
+    for (const topic of settings.topics)
+      connection.subscribe(topic, { callback: (_, message) => read(message.string()) })
     await connection.flush()
-    return { publish: (topic, message) => connection.publish(topic, JSON.stringify(message)) }
+    return { door, publish: (topic, message) => connection.publish(topic, JSON.stringify(message)) }
   },
 }
 

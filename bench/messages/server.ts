@@ -1,8 +1,12 @@
 import { setImmediate, setTimeout } from 'node:timers/promises'
 import { monotonicNow, serve } from '../../test/processes/child-protocol.ts'
-import { BUSES, TOPICS, type Bus, type BusName, type Message, type Settings } from './buses.ts'
+import type { Message } from './message.ts'
+import { connectClient, type Door } from './sockets.ts'
+import type { Layout } from './systems.ts'
+import { BUSES, type Bus, type BusName, type Settings } from './buses.ts'
 
-// One server. It publishes to all topics in turn, and checks each message of each server, also its own.
+// One server. It publishes to all topics in turn, and checks each message of each server, also its own. Or the process with the
+// sockets of a server, of which the last one checks the messages.
 
 /** About what JSON needs for the fields beside the text. */
 const OTHER_BYTES = 65
@@ -14,18 +18,26 @@ const TURN_BYTES = 40_000
  */
 const AHEAD_BYTES = 1_000_000
 const GREETING = -1
+const GREETINGS = 'greetings'
 
 let bus: Bus
-let own: number
+let own = -1
+let topics: string[] = []
+/** Whether the message with this number is for this process. */
+let isWanted: (number: number) => boolean = () => true
 let text = ''
 let sent = 0
-/** The number of messages from each server. */
+/** The number of the next message from each server that is for this process. */
 let received: number[] = []
 /** Unset at full speed. */
 let delaysMs: number[] | undefined
 const greeted = new Set<number>()
 let greetings: NodeJS.Timeout | undefined
 let fault: string | undefined
+
+function nextWanted(number: number): number {
+  return isWanted(number) ? number : nextWanted(number + 1)
+}
 
 function take({ from, number, sentAt, text: { length } }: Message): void {
   if (number === GREETING) {
@@ -34,27 +46,41 @@ function take({ from, number, sentAt, text: { length } }: Message): void {
   }
   if (number !== received[from] || length !== text.length)
     fault ??= `server ${from}: expected message ${received[from] ?? NaN}, got ${number} with ${length} characters`
-  received[from] = number + 1
+  received[from] = nextWanted(number + 1)
   if (from !== own) delaysMs?.push(monotonicNow() - sentAt)
 }
 
 function publishNext(sentAt: number): void {
   const message = { from: own, number: sent, sentAt, text }
-  bus.publish(TOPICS[sent++ % TOPICS.length] ?? '', message, delaysMs === undefined)
+  bus.publish(topics[sent++ % topics.length] ?? '', message, delaysMs === undefined)
 }
 
 const commands = {
-  async open(name: BusName, index: number, count: number, settings: Settings): Promise<readonly string[]> {
+  async open(
+    name: BusName,
+    index: number,
+    { servers, sharesTopics = false, sockets }: Layout,
+    settings: Omit<Settings, 'topics' | 'hasSockets'>,
+  ): Promise<Pick<Bus, 'addresses' | 'door'>> {
+    const hasSockets = sockets !== undefined
     own = index
-    received = Array.from({ length: count }, () => 0)
-    bus = await BUSES[name](settings, take)
-    return bus.addresses ?? []
+    received = Array.from({ length: hasSockets ? 0 : servers }, () => 0)
+    topics = Array.from({ length: hasSockets ? 1 : 100 }, (_, at) => `room:${at}`)
+    if (sharesTopics) isWanted = (number) => (number % topics.length) % servers === own
+    const wanted = [GREETINGS, ...topics.filter((_, at) => isWanted(at))]
+    bus = await BUSES[name]({ ...settings, topics: wanted, hasSockets }, take)
+    return { addresses: bus.addresses ?? [], door: bus.door }
+  },
+
+  async visit(door: Door, sockets: number): Promise<void> {
+    received = [0]
+    for (let left = sockets; left > 0; left--) await connectClient(door, left === 1 ? take : undefined)
   },
 
   /** Greets the others until the first round is prepared. */
   greet(): void {
     const message = { from: own, number: GREETING, sentAt: 0, text }
-    greetings = setInterval(() => bus.publish(TOPICS[0] ?? '', message, false), 200)
+    greetings = setInterval(() => bus.publish(GREETINGS, message, false), 200)
   },
 
   async whenGreeted(): Promise<void> {
@@ -66,7 +92,7 @@ const commands = {
     clearInterval(greetings)
     text = 'x'.repeat(bytes - OTHER_BYTES)
     sent = 0
-    received.fill(0)
+    received.fill(nextWanted(0))
     delaysMs = isPaced ? [] : undefined
   },
 
@@ -95,7 +121,8 @@ const commands = {
 
   /** Waits for so many messages of each server, and returns their delays. Throws if one was wrong. */
   async receive(counts: readonly number[]): Promise<number[]> {
-    while (fault === undefined && received.some((count, from) => count !== counts[from])) await setTimeout(2)
+    while (fault === undefined && received.some((count, from) => count < (counts[from] ?? 0)))
+      await setTimeout(2)
     if (fault !== undefined) throw new Error(fault)
     return delaysMs ?? []
   },

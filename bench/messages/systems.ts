@@ -5,9 +5,19 @@ import { NATS, REDIS, type Broker } from '../broker.ts'
 import type { BusName, Settings } from './buses.ts'
 import type { ServerCommands } from './server.ts'
 
+export interface Layout {
+  readonly servers: number
+  /** Each topic has a subscriber on one server, and not on all. */
+  readonly sharesTopics?: boolean
+  /** A further process has so many sockets to the first server, all in one room. */
+  readonly sockets?: number
+}
+
 export interface Cluster {
+  readonly senders: readonly Child<ServerCommands>[]
+  /** The senders, and the process with the sockets. */
   readonly servers: readonly Child<ServerCommands>[]
-  /** The servers and the broker. The CPU of all counts. */
+  /** The senders and the broker. The CPU of all counts. */
   readonly processes: readonly { readonly pid: number }[]
   end(): Promise<void>
 }
@@ -16,31 +26,41 @@ export interface System {
   readonly name: string
   /** Why it cannot run here. */
   readonly missing?: string | undefined
-  open(servers: number): Promise<Cluster>
+  open(layout: Layout): Promise<Cluster>
 }
 
 /** The first server is the seed of the others. Resolves when each has heard from all. */
-async function startServers(bus: BusName, count: number, settings: Settings): Promise<Cluster> {
+async function startServers(
+  bus: BusName,
+  layout: Layout,
+  settings: Omit<Settings, 'topics' | 'hasSockets'>,
+): Promise<Cluster> {
   const fleet = new Fleet<ServerCommands>(new URL('./server.ts', import.meta.url))
-  const servers = Array.from({ length: count }, () => fleet.spawn())
-  const join = (await servers[0]?.ask('open', bus, 0, count, settings)) ?? []
+  const senders = Array.from({ length: layout.servers }, () => fleet.spawn())
+  const servers = [...senders]
+  const { addresses: join = [], door } = (await senders[0]?.ask('open', bus, 0, layout, settings)) ?? {}
   await Promise.all(
-    servers.slice(1).map((server, at) => server.ask('open', bus, at + 1, count, { ...settings, join })),
+    senders.slice(1).map((server, at) => server.ask('open', bus, at + 1, layout, { ...settings, join })),
   )
-  await Promise.all(servers.map((server) => server.ask('greet')))
+  if (layout.sockets !== undefined && door !== undefined) {
+    const visitors = fleet.spawn()
+    servers.push(visitors)
+    await visitors.ask('visit', door, layout.sockets)
+  }
+  await Promise.all(senders.map((server) => server.ask('greet')))
   await Promise.all(servers.map((server) => server.ask('whenGreeted')))
-  return { servers, processes: servers, end: () => fleet.end() }
+  return { senders, servers, processes: senders, end: () => fleet.end() }
 }
 
 const withBroker = (broker: Broker, bus: BusName): System => ({
   name: broker.name,
   missing: broker.missing,
-  async open(count) {
+  async open(layout) {
     const running = await broker.start()
-    const cluster = await startServers(bus, count, { port: running.port })
+    const cluster = await startServers(bus, layout, { port: running.port })
     return {
-      servers: cluster.servers,
-      processes: [...cluster.servers, running],
+      ...cluster,
+      processes: [...cluster.senders, running],
       async end() {
         await cluster.end()
         await running.end()
@@ -52,9 +72,12 @@ const withBroker = (broker: Broker, bus: BusName): System => ({
 export const redis = (bus: 'redis' | 'redisAdapter'): System => withBroker(REDIS, bus)
 export const nats = withBroker(NATS, 'nats')
 
-/** The built package, without and with a secret. */
-export const rollcall = (bus: 'pubsub' | 'adapter'): System[] =>
-  [undefined, randomBytes(32).toString('hex')].map((secret) => ({
-    name: secret === undefined ? 'rollcall' : 'with a secret',
-    open: async (count) => startServers(bus, count, { project: await projectWithPackage(), secret }),
-  }))
+/** The built package, with a secret. */
+export const rollcall = (bus: 'pubsub' | 'adapter'): System => ({
+  name: 'rollcall',
+  open: async (layout) =>
+    startServers(bus, layout, {
+      project: await projectWithPackage(),
+      secret: randomBytes(32).toString('hex'),
+    }),
+})

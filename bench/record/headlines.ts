@@ -32,7 +32,7 @@ interface Source {
 }
 
 const WRITERS = { id: 'fleet writers', row: '8 × 50', own: "`'eager'`" }
-const MESSAGES = { id: 'messages pubsub 4', own: 'with a secret' }
+const MESSAGES = { id: 'messages pubsub 4' }
 
 const SOURCES: readonly Source[] = [
   { what: 'a lookup', id: 'peers', row: 'look up' },
