@@ -68,7 +68,7 @@ export async function compare(
   try {
     for (const system of systems) clusters.push(await system.open(layout))
     for (const [at, load] of loads.entries()) {
-      console.log(`${layout.servers} servers, ${load.name}: ${systems.map(({ name }) => name).join(', ')}`)
+      console.log(`${JSON.stringify(layout)}, ${load.name}: ${systems.map(({ name }) => name).join(', ')}`)
       for (const cluster of clusters)
         await round(cluster, load, at === 0 ? ROUND_MS + layout.servers * WARM_UP_MS_EACH : 2 * ROUND_MS)
       rows.push(...rowsOf(load, await inTurns(clusters, (cluster) => round(cluster, load, ROUND_MS), ROUNDS)))

@@ -22,6 +22,7 @@ const GREETINGS = 'greetings'
 
 let bus: Bus
 let own = -1
+let senders = 1
 let topics: string[] = []
 /** Whether the message with this number is for this process. */
 let isWanted: (number: number) => boolean = () => true
@@ -64,6 +65,7 @@ const commands = {
   ): Promise<Pick<Bus, 'addresses' | 'door'>> {
     const hasSockets = sockets !== undefined
     own = index
+    senders = servers
     received = Array.from({ length: hasSockets ? 0 : servers }, () => 0)
     topics = Array.from({ length: hasSockets ? 1 : 100 }, (_, at) => `room:${at}`)
     if (sharesTopics) isWanted = (number) => (number % topics.length) % servers === own
@@ -111,7 +113,7 @@ const commands = {
   /** Publishes at even intervals, and returns the number of messages. The servers take turns. */
   async pace(startAt: number, endAt: number, perSecond: number): Promise<number> {
     const intervalMs = 1_000 / perSecond
-    for (let at = startAt + (intervalMs * own) / received.length; at < endAt; at += intervalMs) {
+    for (let at = startAt + (intervalMs * own) / senders; at < endAt; at += intervalMs) {
       const waitMs = at - monotonicNow()
       if (waitMs > 0) await setTimeout(Math.ceil(waitMs))
       publishNext(monotonicNow())
