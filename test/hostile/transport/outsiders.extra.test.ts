@@ -45,7 +45,8 @@ async function flood(address: string, localAddress: string, first: Uint8Array): 
     for (const socket of sockets) socket.destroy()
   })
   const last = connect({ host, port, localAddress: '127.0.0.10' })
-  // The victim sends the first bytes.
+  // The victim answers the first bytes.
+  last.write(HALF_HANDSHAKE)
   await once(last, 'data')
   last.destroy()
 }
@@ -125,8 +126,9 @@ test('a member joins after a stranger has failed 6,000 handshakes', async () => 
   const { host, port } = endpointOf(node.addresses()[0]!)!
   for (let count = 0; count < 6_000; count++) {
     const socket = connect({ host, port }).on('error', () => undefined)
+    socket.write(Buffer.alloc(24, 200))
     await new Promise((resolve) =>
-      socket.on('close', resolve).once('data', () => socket.end(Buffer.alloc(61, 200))),
+      socket.on('close', resolve).once('data', () => socket.end(Buffer.alloc(37, 200))),
     )
   }
   expect(await timeToJoin(node.addresses())).toBeLessThan(5_000)
