@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { bucketOf } from '../../src/pubsub/buckets.ts'
+import { TopicHints } from '../../src/pubsub/topic-hints.ts'
 import { simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { members, numbers, publishAll, TOPIC, type Listening } from './members.ts'
 
@@ -200,4 +201,71 @@ describe('a receiver', () => {
       expect([await isSentAtOnce(a, b, 'unheard'), await isSentAtOnce(a, b, TOPIC)]).toEqual([false, true])
     }),
   )
+})
+
+it(
+  'a new stream learns that its receiver wants all',
+  withPair(async (a, b, net) => {
+    for (const number of numbers(20_000)) subscribe(b, `user:${number}`)
+    await net.run(100)
+    a.node.transport.sever(b.node.id)
+    await net.run(5_000)
+    expect(await isSentAtOnce(a, b, 'unheard')).toBe(true)
+  }),
+)
+
+it(
+  'a bucket is wanted for as long as one of its topics has a subscriber',
+  withPair(async (a, b, net) => {
+    const twin = `${numbers(1_000_000).find((number) => bucketOf(`${number}`) === bucketOf(TOPIC))}`
+    const seen: unknown[] = []
+    const end = b.pubsub.subscribe(twin, ({ topic }) => seen.push(topic))
+    for (const topic of [TOPIC, twin, TOPIC]) a.pubsub.publish(topic, 1)
+    await net.run(10)
+    end()
+    await net.run(2_000)
+    publishAll(a, [2])
+    await net.run(3)
+    expect([seen, b.seen]).toEqual([[twin], [1, 1, 2]])
+  }),
+)
+
+it(
+  'topics that are added slowly never make a receiver want all',
+  withPair(async (a, b, net) => {
+    for (const number of numbers(100)) {
+      subscribe(b, `user:${number}`)
+      await net.run(100)
+      expect(await isSentAtOnce(a, b, 'unheard')).toBe(false)
+    }
+  }),
+)
+
+it(
+  'a message that has waited only for a slow link reaches a subscription that is younger',
+  withPair(async (a, b, net) => {
+    net.setFaults(a.node, b.node, { bytesPerSecond: 100_000 })
+    for (const payload of [new Uint8Array(200_000), new Uint8Array(40_000)]) a.pubsub.publish(TOPIC, payload)
+    a.pubsub.publish('new', 1)
+    await net.run(1_000)
+    const seen = subscribe(b, 'new')
+    await net.settle(a.pubsub.flush())
+    expect(seen).toEqual([1])
+  }),
+)
+
+it('hints that have stopped leave no timer, which would keep the process alive', () => {
+  const timers = new Set<object>()
+  const setTimer = () => {
+    const timer = { cancel: () => void timers.delete(timer) }
+    return (timers.add(timer), timer)
+  }
+  const hints = new TopicHints({ now: () => 0, wallNow: () => 0, setTimer }, () => undefined)
+  for (const topic of ['a', 'b']) hints.add(topic)
+  hints.remove('a')
+  expect(timers.size).toBe(2)
+  hints.stop()
+  hints.remove('b')
+  hints.stop()
+  expect(timers.size).toBe(0)
 })

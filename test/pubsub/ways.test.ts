@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { linksOf, listen, numbers, publishAll, TOPIC, type Listening } from './members.ts'
 import { giveSockets, silence } from './simulated-sockets.ts'
@@ -64,4 +64,22 @@ it('the change to a socket sends nothing twice, also in the middle of a long mes
     expect(b.seen.map((each) => (each as Uint8Array)[0])).toEqual(numbers(10))
     expect([way(), sockets.opened.length]).toEqual(['socket', 1])
     expect(net.traffic.pubsub.bytes - bytes).toBeLessThan(1_010_000)
+  }))
+
+it('a pubsub that closes tries no further socket, and ends one that opens too late', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { a, b, sockets } = await pair(net, true)
+    await net.settle(a.pubsub.close())
+    await net.run(10_000)
+    expect(sockets.attempts).toBe(1)
+
+    const [late, abort] = [Promise.withResolvers(), vi.fn()]
+    Object.assign(a.node.transport, { openSocket: () => late.promise })
+    const again = listen(a.node)
+    await net.settle(Promise.all([again.pubsub.whenReady(), b.pubsub.flush()]))
+    await net.run(100)
+    await net.settle(again.pubsub.close())
+    late.resolve({ abort })
+    await net.run(1)
+    expect(abort).toHaveBeenCalledOnce()
   }))

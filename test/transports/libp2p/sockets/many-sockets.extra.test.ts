@@ -4,7 +4,6 @@ import { expect, onTestFinished, test } from 'vitest'
 import { MARKER } from '../../../../src/transports/libp2p/stack/marker.ts'
 import { effort } from '../../../support/effort.ts'
 import { heapUsed } from '../../../support/heap-used.ts'
-import { timeoutSignal } from '../../../support/stopwatch.ts'
 import { waitFor } from '../../../support/wait-for.ts'
 import { createDefault, Recorder, until } from '../harness.ts'
 
@@ -41,7 +40,7 @@ test.runIf(process.platform === 'linux').for(['members', 'strangers'])(
     const port = Number(a.addresses()[0]!.split('/')[4])
     const member = async (number: number) => {
       const [from, to] = number % 2 ? [a, b] : [b, a]
-      const channel = await from.openSocket!(to.id, timeoutSignal(30_000))
+      const channel = await from.openSocket!(to.id, new AbortController().signal)
       await channel.send(Uint8Array.of(7))
       expect((await channel.messages[Symbol.asyncIterator]().next()).value).toEqual(Uint8Array.of(7))
       channel.abort(new Error('done'))
