@@ -44,6 +44,12 @@ export class Losses {
     this.#warnings.warn({ kind: 'gap', where: `${name} ${node}`, text: () => text })
   }
 
+  logNotJoined(name: string): void {
+    const text =
+      'ends its flush, although this node has not joined. Its messages are lost if it ends before it joins'
+    this.#local.warn(`the pubsub ${JSON.stringify(name)} ${text}`)
+  }
+
   logLoneSeed(name: string): void {
     const text =
       'has reached only a seed that had just started. If it has other members, they have missed its messages'

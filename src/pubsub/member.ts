@@ -57,6 +57,7 @@ export class OwnMember {
   #searched: Promise<void> | undefined
   readonly #createdAt: number
   #hasHeld = false
+  #hasLoggedWait = false
 
   constructor(board: Board, name: string) {
     this.#board = board
@@ -106,7 +107,15 @@ export class OwnMember {
     for (const user of users) user.ready()
   }
 
+  /** The program may end its process right after it, so it logs once if the messages are still here. */
   async flush(only?: NodeId): Promise<void> {
+    await this.#flush(only)
+    if (this.#hasLoggedWait || !this.sender.isHolding || !this.#board.local.catchingUp.lacksCluster) return
+    this.#hasLoggedWait = true
+    this.#board.losses.logNotJoined(this.#name)
+  }
+
+  async #flush(only?: NodeId): Promise<void> {
     const { catchingUp, pubsub } = this.#board.local
     if (this.sender.isHolding) {
       this.#hasHeld = true
@@ -130,7 +139,7 @@ export class OwnMember {
       board.remove(receiver)
       this.receiver = undefined
     }
-    await this.flush()
+    await this.#flush()
     const isLast = this.#users.size === 0 && board.members.get(this.#name) === this
     if (isLast) {
       board.members.delete(this.#name)

@@ -222,6 +222,7 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
     if (own !== undefined) this.#subscriber.ownEnd = own.closedEnd = own.queue.end
     const delivered = own?.queue.emptied()
     own?.deliver()
+    // A short backlog is delivered by now, and its subscriptions end within this call.
     if (own?.queue.awaited !== 0 && delivered !== undefined) await delivered
     this.#state = 'left'
     for (const end of this.#subscriber.ends) end()

@@ -114,7 +114,12 @@ it.each(JOBS.flatMap((job) => ['gone', 'paused', 'alone'].map((seedIs) => ({ ...
       const { ms, ...rest } = await runJob(net, job.publishOnly, job.flushes)
       expect(rest).toEqual({
         dropped: 1,
-        lines: [expect.stringContaining('has dropped 1 message, because this node has not found')],
+        lines: [
+          ...(job.flushes && job.seedIs !== 'alone'
+            ? ['ends its flush, although this node has not joined']
+            : []),
+          'has dropped 1 message, because this node has not found',
+        ].map((text): unknown => expect.stringContaining(text)),
       })
       expect(ms).toSatisfy((each: number) => each >= 5_000 && each < 6_000)
     }),
