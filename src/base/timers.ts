@@ -120,14 +120,17 @@ export const performance = {
   now(): number {
     // `node:test` has no mock of `performance`.
     const source = areTimersMocked() ? Date : globalThis.performance
-    const realNow = realPerformance.now()
+    const realMs = realNow()
     if (fake !== undefined && fake.source !== source) {
-      skippedMs = Math.max(skippedMs, fake.latest - realNow)
+      skippedMs = Math.max(skippedMs, fake.latest - realMs)
       fake = undefined
     }
-    const now = realNow + skippedMs
+    const now = realMs + skippedMs
     if (source === realPerformance) return now
     fake ??= { source, offsetMs: Math.ceil(now - source.now()), latest: now }
     return (fake.latest = Math.max(fake.latest, isInRealTimer ? now : 0, source.now() + fake.offsetMs))
   },
 }
+
+/** As `performance.now`, but no fake clock changes it. */
+export const realNow = (): number => realPerformance.now()

@@ -16,7 +16,7 @@ import type { TopicHints } from './topic-hints.ts'
 
 /** Slow listeners, or a link that has become slow, can keep a receipt back for longer than the sender waits. So it is told of their progress this often, ms. */
 const PROGRESS_MS = 1_000
-/** Probes do not wait behind the messages of a socket, so these need not each count as a sign of life, ms. */
+/** Probes do not wait behind the messages of a socket, so not each of these need count as a sign of life, ms. */
 const HEARD_MS = 250
 const GIVEN_UP = new Error('the receiver has given up this stream')
 
@@ -180,6 +180,8 @@ export class Inbox {
       bytes += data.length
       if (bytes > MAX_RECORD_BYTES)
         throw aboveLimit(`a published message has more than ${MAX_RECORD_BYTES} bytes`)
+      // The listeners may take long, and the sender must not take the socket for dead meanwhile.
+      if (ask && channel.isSocket === true && now - toldAt > PROGRESS_MS) void tell(true)
       if (data.length > 0) parts.push(data)
       if (bytes === 0) source.skipTo(first)
       if (!more && bytes > 0) {

@@ -45,7 +45,6 @@ export class OwnMember {
   readonly sender: MessageSender
   /** Undefined while all users only publish. */
   receiver: Receiver | undefined
-  hasSubscribed = false
   readonly #board: Board
   readonly #name: string
   readonly #users = new Set<User>()
@@ -194,7 +193,7 @@ export class OwnMember {
     const { catchingUp } = this.#board.local
     if (catchingUp.lacksCluster) return true
     if (!catchingUp.hasMetLoneNode(this.#createdAt)) return false
-    return catchingUp.wereSeedsDown || (this.others.length === 0 && !this.hasSubscribed)
+    return catchingUp.wereSeedsDown || (this.others.length === 0 && !this.sender.hasSubscribed)
   }
 
   #search(): Promise<void> {

@@ -8,13 +8,12 @@ import { wayOf, type PubSubLink } from '../tracker/pubsub-port.ts'
 import { decodePubSubMessage, type PubSubHello, type PubSubReceipt } from '../wire/pubsub-message.ts'
 import { BatchQueue } from './batch-queue.ts'
 import { Patience, PROGRESS_LIMIT_MS } from './patience.ts'
+import { SilenceCheck } from './silence-check.ts'
 import { SocketOffer } from './socket-offer.ts'
 import { StreamWriter } from './stream-writer.ts'
 
 /** Pauses before a stream is opened again, ms. The first are short, because the receiver may just be learning of this sender. */
 const RETRY_MS = { first: 10, most: 1_000 }
-/** A socket can go silent while its node answers. After this time a stream replaces it, and has the rest of the patience, ms. */
-const SILENT_SOCKET_MS = 2_000
 const GIVEN_UP = new Error('the sender has given up this stream')
 
 type Ids = Pick<PubSubHello, 'sender' | 'receiver' | 'series'>
@@ -35,6 +34,9 @@ export class Outbox {
   readonly #earlierAt: number | undefined
   readonly #patience: Patience
   readonly #socket: SocketOffer
+  readonly #silence: SilenceCheck
+  /** The stream before the socket. What is on its way there may still arrive, until the socket has answered. */
+  #retired: Channel | undefined
   /** `down`: it only counts messages, until the node returns. `closed`: the receiver takes no more. */
   #state: 'up' | 'down' | 'closed' = 'up'
   #opening: AbortController | undefined
@@ -55,7 +57,8 @@ export class Outbox {
     this.#ids = ids
     this.#earlierAt = earlierAt
     this.#patience = new Patience(local.clock, () => this.#stillSilent())
-    this.#socket = new SocketOffer(local, node, () => this.#moveToSocket())
+    this.#socket = new SocketOffer(local, node, () => this.#moveToSocket(false))
+    this.#silence = new SilenceCheck(local, node)
   }
 
   /** Whether it needs a connection to its node. */
@@ -143,11 +146,10 @@ export class Outbox {
   }
 
   #stillSilent(): void {
-    const limitMs =
-      this.#writer?.channel.isSocket === true
-        ? SILENT_SOCKET_MS
-        : Math.max(this.#local.options.downPeriodMs, 2 * PROGRESS_LIMIT_MS)
-    const isStuck = this.#patience.silentMs - this.#earlierSilenceMs >= limitMs
+    const silentMs = this.#patience.silentMs - this.#earlierSilenceMs
+    const isStuck =
+      silentMs >= Math.max(this.#local.options.downPeriodMs, 2 * PROGRESS_LIMIT_MS) ||
+      (this.#writer?.channel.isSocket === true && this.#silence.blamesSocket(silentMs))
     if (this.#patience.isOver) this.#release()
     if (isStuck && this.#opening !== undefined) this.#reopen()
     this.#watch()
@@ -158,12 +160,16 @@ export class Outbox {
     this.#onEnd?.()
   }
 
-  #hangUp(): void {
+  #hangUp(keeps?: Channel): void {
     this.#retry?.cancel()
     this.#opening?.abort(GIVEN_UP)
-    this.#writer?.stop(GIVEN_UP)
+    this.#writer?.stop()
+    if (this.#writer?.channel !== keeps) this.#writer?.channel.abort(GIVEN_UP)
+    this.#retired?.abort(GIVEN_UP)
+    this.#retired = keeps
     this.#socket.stop()
-    this.#unsent = Math.max(this.#unsent, this.#writer?.isOpen === true ? this.queue.next : 0)
+    this.#silence.reset()
+    this.#unsent = Math.max(this.#unsent, this.#writer?.mayWrite === true ? this.queue.next : 0)
     this.#retry = this.#opening = this.#writer = undefined
     this.queue.rewind()
   }
@@ -173,16 +179,20 @@ export class Outbox {
     this.#connect()
   }
 
-  /** It waits until all that is on the stream has arrived. So nothing is sent twice, and a long message need not begin again. */
-  #moveToSocket(): void {
+  /**
+   * The socket takes over at once, and repeats the last messages. If a receipt still leaves many of them, the stream first delivers
+   * those. So a backlog is not sent twice, and a long message need not begin again.
+   */
+  #moveToSocket(isAfterReceipt: boolean): void {
     const writer = this.#writer
     if (writer === undefined || writer.mark === 'sent') return
-    writer.isPausing = true
-    writer.write()
-    if (writer.isIdle) {
+    if (writer.isReplaceable) {
       const socket = this.#socket.take()
-      this.#hangUp()
+      this.#hangUp(writer.channel)
       void this.#run(socket)
+    } else {
+      writer.isPausing ||= isAfterReceipt
+      writer.write(true)
     }
     this.#watch()
   }
@@ -224,17 +234,20 @@ export class Outbox {
   }
 
   #confirmed(writer: StreamWriter, { next, unasked, clockMs }: PubSubReceipt): void {
-    const wasOpen = writer.isOpen
+    const [wasOpen, { first }] = [writer.isOpen, this.queue]
     this.queue.confirm(next)
+    this.#silence.reset()
+    this.#retired?.abort(GIVEN_UP)
+    this.#retired = undefined
     // A receiver that answers each hello, and breaks each stream after it, must not keep a caller waiting for ever.
-    if (wasOpen || this.#unsent <= this.queue.first) {
+    if (wasOpen || this.queue.first > first || this.#unsent <= this.queue.first) {
       this.#failures = 0
       this.#patience.reset()
     }
     this.#earlierSilenceMs = this.#patience.silentMs
     if (!unasked) writer.answered(clockMs)
     if (!wasOpen && writer.isOpen && writer.channel.isSocket !== true) this.#socket.seek()
-    if (this.#socket.isOpen) this.#moveToSocket()
+    if (this.#socket.isOpen) this.#moveToSocket(true)
     this.#watch()
   }
 }

@@ -35,7 +35,6 @@ interface Early {
   readonly queue: BatchQueue
   /** The receivers that have got them, by `keyOf`. One that is forgotten and returns must not get them again. */
   readonly served: Map<string, Outbox>
-  hasOwnReceiver: boolean
   isForOthers: boolean
 }
 
@@ -45,6 +44,8 @@ export class MessageSender {
   /** By `keyOf` of their receivers. */
   readonly links = new Map<string, Outbox>()
   maxQueueBytes = 0
+  /** Whether this node has ever had a subscription. Otherwise its messages were meant for others. */
+  hasSubscribed = false
   readonly #local: LocalNode
   readonly #parts: MessageSenderParts
   readonly #self: Addressee
@@ -56,7 +57,6 @@ export class MessageSender {
   #early: Early | undefined = {
     queue: new BatchQueue(),
     served: new Map(),
-    hasOwnReceiver: false,
     isForOthers: false,
   }
   /** When the last batch was made. */
@@ -110,14 +110,15 @@ export class MessageSender {
     this.seal()
     this.update()
     if (this.#early === undefined) return
-    const { queue, served, hasOwnReceiver } = this.#early
+    const { queue, served } = this.#early
+    const { hasSubscribed } = this
     this.#early = undefined
     const reached = [...served.values()].filter(({ isUnserved }) => !isUnserved)
     const isFound = !this.#parts.mayLackMembers() || reached.length > 0
     const isGiven = (batch: Batch): boolean =>
       reached.some((each) => this.#isFor(batch, each)) ||
-      (hasOwnReceiver && (isFound || batch.to !== undefined) && this.#isFor(batch, this.#self))
-    let count = reached.length > 0 || (isFound && hasOwnReceiver) ? 0 : queue.first
+      (hasSubscribed && (isFound || batch.to !== undefined) && this.#isFor(batch, this.#self))
+    let count = reached.length > 0 || (isFound && hasSubscribed) ? 0 : queue.first
     for (const batch of queue.toArray()) if (!isHole(batch) && !isGiven(batch)) count += batch.count
     this.#parts.drop(isFound ? 'no-member' : 'not-joined', count)
   }
@@ -208,10 +209,8 @@ export class MessageSender {
     if (isGiven)
       for (const outbox of this.links.values())
         if (!outbox.isWanted && this.#isFor(batch, outbox)) outbox.missed += batch.count
-    if (this.#early !== undefined) {
-      this.#early.queue.push(batch, this.maxQueueBytes)
-      this.#early.hasOwnReceiver ||= own !== undefined
-    } else if (!isGiven) this.#parts.drop('no-member', batch.count)
+    if (this.#early !== undefined) this.#early.queue.push(batch, this.maxQueueBytes)
+    else if (!isGiven) this.#parts.drop('no-member', batch.count)
   }
 
   /** Returns whether the batch now waits for this member. */

@@ -1,3 +1,4 @@
+import { steadyNow } from '../base/time/system.ts'
 import type { NodeId } from '../core/frame.ts'
 import type { LocalNode } from '../tracker/local-node.ts'
 import { endOfRecord, readRecord } from './records.ts'
@@ -5,9 +6,6 @@ import type { TopicListeners } from './topic-listeners.ts'
 
 /** After so much time in listeners for one sender, the event loop gets a turn: for probes, and for the other senders. */
 const SLICE_MS = 2
-/** The clock costs as much as a quick listener. While so many messages take less than `QUICK_MS`, it is read once for all. */
-const MAX_UNTIMED = 8
-const QUICK_MS = 0.1
 
 /** Where the messages of all senders go. */
 export interface Audience {
@@ -31,10 +29,9 @@ export class Source {
   /** The rest of that field of a piece, with its start at the end. */
   #waits: number[] = []
   #arrivedAt = 0
-  /** When a listener last had a message of this sender. Infinity until the clock is read. */
+  /** When a listener last had a message of this sender. */
   #deliveredAt = -Infinity
   #busyMs = 0
-  #untimed = 1
 
   constructor(audience: Audience, node: NodeId) {
     this.#audience = audience
@@ -56,7 +53,7 @@ export class Source {
     this.#at = 0
     this.#number = first
     this.#waits = waits.toReversed()
-    if (waits.length > 0) this.#arrivedAt = this.#audience.local.clock.now()
+    if (waits.length > 0) this.#arrivedAt = steadyNow(this.#audience.local.clock)
     this.skipTo(first)
   }
 
@@ -65,30 +62,21 @@ export class Source {
     const { subscriptions, local } = this.#audience
     const records = this.#records
     if (records === undefined) return true
-    let before = local.clock.now()
-    for (let left = this.#untimed; this.#at < records.length;) {
+    let before = steadyNow(local.clock)
+    while (this.#at < records.length) {
       const start = this.#at
       this.#at = endOfRecord(records, start)
       const publishedBy = this.#publishedBy()
-      if (this.#number++ === this.next) {
-        const message = readRecord(records, start, this.node, subscriptions)
-        this.next++
-        local.pubsub.counts.received++
-        if (
-          message !== undefined &&
-          subscriptions.deliver(message, publishedBy, this.#isOwn ? this.next - 1 : undefined)
-        ) {
-          this.#deliveredAt = Infinity
-          left--
-        }
-      }
-      if (left > 0 && this.#at < records.length) continue
-      const now = local.clock.now()
-      const tookMs = now - before
-      before = now
-      this.#deliveredAt = Math.min(this.#deliveredAt, now)
-      left = this.#untimed = tookMs < QUICK_MS ? Math.min(MAX_UNTIMED, this.#untimed + 1) : 1
-      this.#busyMs += tookMs
+      if (this.#number++ !== this.next) continue
+      const message = readRecord(records, start, this.node, subscriptions)
+      const ownNumber = this.#isOwn ? this.next : undefined
+      this.next++
+      local.pubsub.counts.received++
+      if (message === undefined || !subscriptions.deliver(message, publishedBy, ownNumber)) continue
+      // Any listener may be slow, also after many quick ones. So the clock is read after each message that had one.
+      this.#deliveredAt = steadyNow(local.clock)
+      this.#busyMs += this.#deliveredAt - before
+      before = this.#deliveredAt
       if (this.#busyMs < SLICE_MS) continue
       this.#busyMs = 0
       return false

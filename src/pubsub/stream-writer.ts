@@ -53,14 +53,21 @@ export class StreamWriter {
     this.#send([encodePubSubMessage({ $case: 'hello', value: hello })])
   }
 
+  /** A socket follows a stream on which the receiver has answered, so its messages need not wait for that again. */
+  get mayWrite(): boolean {
+    return this.isOpen || this.channel.isSocket === true
+  }
+
   /** Whether the receiver owes a receipt. */
   get isAsking(): boolean {
     return this.#answers.length > 0
   }
 
-  /** Whether all that was sent has arrived. */
-  get isIdle(): boolean {
-    return !this.isAsking && this.#rest.length === 0 && this.#askedEnd >= this.#queue.next
+  /** Whether another channel could take over without a delay: all that was sent has arrived, or is little enough to be sent again. */
+  get isReplaceable(): boolean {
+    const { recordBytes, isOverflowing, next } = this.#queue
+    const isIdle = !this.isAsking && this.#askedEnd >= next
+    return this.#rest.length === 0 && (isIdle || (recordBytes <= WINDOW.leastBytes && !isOverflowing))
   }
 
   /** The oldest question has got its receipt. */
@@ -90,7 +97,7 @@ export class StreamWriter {
    * @param asks - asks for a receipt in any case, unless all messages are covered by one
    */
   write(asks = false): void {
-    if (!this.isOpen || this.#isBusy || this.#isStopped || this.mark === 'sent' || !this.#window.hasRoom)
+    if (!this.mayWrite || this.#isBusy || this.#isStopped || this.mark === 'sent' || !this.#window.hasRoom)
       return
     const queue = this.#queue
     const halfWindow = Math.floor(this.#window.bytes / 2)
@@ -119,10 +126,10 @@ export class StreamWriter {
     }
   }
 
-  stop(reason: Error): void {
+  /** Leaves the channel open. */
+  stop(): void {
     this.#isStopped = true
     this.release()
-    this.channel.abort(reason)
   }
 
   /**

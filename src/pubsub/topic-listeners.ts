@@ -2,6 +2,7 @@ import { ChurnMap } from '../base/churn-map.ts'
 import { inThisContext } from '../base/context.ts'
 import { guarded } from '../base/owned-callbacks.ts'
 import type { Clock } from '../base/time/clock.ts'
+import { steadyNow } from '../base/time/system.ts'
 import { throwUncaught } from '../base/uncaught.ts'
 import { canWrite } from '../tracker/monitors/follow.ts'
 import type { MonitorState } from '../tracker/monitors/monitor-state.ts'
@@ -22,7 +23,7 @@ export interface Subscriber {
 
 interface Entry {
   readonly serial: number
-  /** When it was added, on the clock of the node. */
+  /** When it was added, by `steadyNow`. */
   readonly since: number
   readonly send: Listener
   readonly owner: Subscriber
@@ -59,7 +60,7 @@ export class TopicListeners {
       if (until.every(canWrite)) call(message)
       else end()
     })
-    const entry = { serial: this.#serial++, since: this.#clock.now(), send, owner }
+    const entry = { serial: this.#serial++, since: steadyNow(this.#clock), send, owner }
     const entries = this.#topics.get(topic) ?? new Set<Entry>()
     const end = (): void => {
       if (!ends.delete(end)) return

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '../base/time/clock.ts'
+import { steadyNow } from '../base/time/system.ts'
 import type { PubSubHint } from '../wire/pubsub-message.ts'
 import { isHole, type Batch, type BatchQueue } from './batch-queue.ts'
 import { WantedBuckets } from './buckets.ts'
@@ -20,8 +21,8 @@ export class UnwantedMessages {
   /** The batches that wait now, from `queue.next` on. */
   #batches = 0
   #bytes = 0
-  /** Messages below this number have waited here. */
-  #waitedEnd = 0
+  /** When each batch began to wait here. */
+  readonly #since = new WeakMap<Batch, number>()
   /** Messages below this number wait no more. */
   #dueEnd = 0
   #timer: Timer | undefined
@@ -50,8 +51,8 @@ export class UnwantedMessages {
         this.release()
         return false
       }
+      this.#since.set(batch, steadyNow(this.#clock))
     }
-    this.#waitedEnd = queue.end
     this.#timer ??= this.#clock.setTimer(this.#onDue, LONGEST_WAIT_MS)
     return true
   }
@@ -64,8 +65,9 @@ export class UnwantedMessages {
     this.#timer = undefined
   }
 
-  /** For how long the next batch has waited at least, in whole ms. Undefined if it has not waited here. */
-  waitOf({ at }: Batch): number | undefined {
-    return this.#queue.next < this.#waitedEnd ? Math.floor((this.#clock.now() - at) * CLOCK_SPEED) : undefined
+  /** For how long a batch has waited at least, in whole ms. Undefined if it has not waited here. */
+  waitOf(batch: Batch): number | undefined {
+    const since = this.#since.get(batch)
+    return since === undefined ? undefined : Math.floor((steadyNow(this.#clock) - since) * CLOCK_SPEED)
   }
 }

@@ -70,7 +70,7 @@ const STEP_MS = 250
 const ROOMS = ['red', 'green', 'blue']
 /** M4: an exchange with a frozen neighbour takes up to 10 s, and the wait for a stream 5 s. */
 const LONGEST_WAIT_MS = 20_000
-/** A silent socket takes up to 3.5 s to be replaced, and a short pause 1 s. */
+/** A silent socket takes up to 4 s to be replaced, and a short pause 1 s. */
 const DELAY_MS = 5_000
 /** P5, with the default options. */
 const HEALING_MS = 200_000

@@ -130,9 +130,7 @@ it.each([true, false])('a job in a cluster without members does not wait (publis
     await cluster(2, { net })
     const { ms, dropped, lines } = await runJob(net, publishOnly)
     expect(ms).toBeLessThan(3_000)
-    expect([dropped, lines]).toEqual(
-      publishOnly ? [1, [expect.stringContaining('1 message for which no member was up')]] : [0, []],
-    )
+    expect([dropped, lines]).toEqual([1, [expect.stringContaining('1 message for which no member was up')]])
   }),
 )
 

@@ -131,3 +131,15 @@ it('a pubsub that closes with a backlog and the next one of its name each get th
     await net.run(100)
     expect([a.seen, next.seen]).toEqual([numbers(4), [4]])
   }))
+
+it('a slow listener after many quick ones leaves the event loop its turn at once', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a] = await members(1, { net })
+    slowDown(a)
+    a.pubsub.subscribe('quick', () => undefined)
+    for (const number of numbers(100)) a.pubsub.publish('quick', number)
+    publishAll(a, numbers(2))
+    a.node.clock.setTimer(() => a.seen.push('timer'), 0)
+    await net.run(100)
+    expect(a.seen).toEqual([0, 'timer', 1])
+  }))

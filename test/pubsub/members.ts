@@ -54,12 +54,13 @@ export function lossesOf({ node }: Listening): PubSubLoss[] {
 export function slowDown(
   { node: { clock }, pubsub }: Pick<Listening, 'node' | 'pubsub'>,
   topic = TOPIC,
+  ms = 3,
 ): void {
   const now = clock.now.bind(clock)
   let busyUntil = 0
   clock.now = () => Math.max(now(), busyUntil)
   pubsub.subscribe(topic, () => {
-    busyUntil = clock.now() + 3
+    busyUntil = clock.now() + ms
     clock.stall(0)
   })
 }

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
-import { linksOf, listen, numbers, publishAll, TOPIC, type Listening } from './members.ts'
+import { linksOf, listen, numbers, publishAll, slowDown, TOPIC, type Listening } from './members.ts'
 import { giveSockets, silence } from './simulated-sockets.ts'
 
 async function pair(net: SimulatedNetwork, isRefused = false) {
@@ -18,13 +18,13 @@ it('a socket that goes silent is replaced within the time of flush, and tried ag
     expect(way()).toBe('socket')
     silence(sockets.opened[0]!)
     publishAll(a, [1])
-    await net.settle(a.pubsub.flush(), 2_100)
+    await net.settle(a.pubsub.flush(), 2_400)
     expect([b.seen, way()]).toEqual([[1], 'stream'])
     await net.run(1_100)
     expect(way()).toBe('socket')
     silence(sockets.opened[1]!)
     publishAll(a, [2])
-    await net.run(3_600)
+    await net.run(3_900)
     expect(b.seen).toEqual([1, 2])
   }))
 
@@ -82,4 +82,30 @@ it('a pubsub that closes tries no further socket, and ends one that opens too la
     late.resolve({ abort })
     await net.run(1)
     expect(abort).toHaveBeenCalledOnce()
+  }))
+
+it('a member whose listener blocks for seconds keeps its socket, and a close waits for it', () =>
+  simulate({ seed: 1, realistic: true }, async (net) => {
+    const { a, b, sockets } = await pair(net)
+    slowDown(b, TOPIC, 3_500)
+    for (let count = 0; count < 3; count++) a.pubsub.publish(TOPIC, new Uint8Array(20_000))
+    await net.settle(a.pubsub.close())
+    await net.run(10_000)
+    expect([b.seen.length, b.messages.length, sockets.attempts]).toEqual([3, 3, 1])
+  }))
+
+it('no message of an even flow waits for the change to a socket, also on a long link', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { a, b, sockets, way } = await pair(net, true)
+    net.setFaults(a.node, b.node, { delayMs: [100, 100] })
+    const delays: number[] = []
+    b.pubsub.subscribe(TOPIC, ({ payload }) => delays.push(net.clock.now() - (payload as number)))
+    sockets.isRefused = false
+    for (let count = 0; count < 200; count++) {
+      a.pubsub.publish(TOPIC, net.clock.now())
+      await net.run(20)
+    }
+    await net.settle(a.pubsub.flush())
+    expect([way(), delays.length]).toEqual(['socket', 200])
+    expect(Math.max(...delays)).toBeLessThan(101)
   }))

@@ -1,5 +1,5 @@
 import { keyOfVersion, sharedByCopies } from '../copies.ts'
-import { clearImmediate, clearTimeout, performance, setImmediate, setTimeout } from '../timers.ts'
+import { clearImmediate, clearTimeout, performance, realNow, setImmediate, setTimeout } from '../timers.ts'
 import type { Clock, Random, Timer } from './clock.ts'
 import { MAX_TIMER_MS } from '../validation.ts'
 import { withStalls } from './deadline.ts'
@@ -16,6 +16,9 @@ const systemClocks = sharedByCopies(keyOfVersion('system clocks'), () => new Wea
 )
 
 export const isSystemClock = (clock: Clock): boolean => systemClocks.has(clock)
+
+/** For a duration that another process compares with its own. The fake timers of a test do not stop or advance it. */
+export const steadyNow = (clock: Clock): number => (isSystemClock(clock) ? realNow() : clock.now())
 
 /** The same clock, but its timers do not keep the process alive. A clock of a test stays as it is. */
 export const inBackground = (clock: Clock): Clock => (isSystemClock(clock) ? backgroundClock : clock)

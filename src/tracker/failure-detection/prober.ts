@@ -39,10 +39,14 @@ const INDIRECT_PINGS = 3
  * timeout of TCP (15 min).
  */
 const HANG_UP_PROBES = 6
+/** Messages on a socket take the place of probes until the connection has been silent for this part of the down period. */
+const SOCKET_COUNTS_FOR = 1 / 4
 
 interface Neighbour {
   readonly probes: ProbeChannel
   heardAt: number
+  /** As `heardAt`, without the sockets for messages. */
+  connectionHeardAt: number
   /** When this node last sent it a ping or a pong, or tried to. */
   toldAt: number
   /** Unanswered probes in a row. */
@@ -111,7 +115,7 @@ export class Prober {
     this.#watchers = new Watchers(options.transport.id)
     this.#redials = new Redials(options, {
       ...ports,
-      heardAt: (peer) => this.#neighbours.get(peer)?.heardAt,
+      heardAt: (peer) => this.#neighbours.get(peer)?.connectionHeardAt,
       broken: (peer) => this.#replaceConnection(peer),
     })
   }
@@ -145,6 +149,7 @@ export class Prober {
     const neighbour: Neighbour = {
       probes: this.#channelTo(peer),
       heardAt: this.#now,
+      connectionHeardAt: this.#now,
       toldAt: this.#now,
       failures: 0,
       failingSince: Infinity,
@@ -213,6 +218,21 @@ export class Prober {
   /** The peer sent something over a connection with this node. */
   heard(peer: NodeId): void {
     const neighbour = this.#neighbours.get(peer)
+    if (neighbour !== undefined) neighbour.connectionHeardAt = this.#now
+    this.#noteLife(peer, neighbour)
+  }
+
+  /** The peer sent something on a socket for messages. It lives, but its connection may have died. */
+  heardBeside(peer: NodeId): void {
+    const neighbour = this.#neighbours.get(peer)
+    const silentMs = this.#now - (neighbour?.connectionHeardAt ?? -Infinity)
+    this.#noteLife(
+      peer,
+      silentMs < SOCKET_COUNTS_FOR * this.#ports.downPeriodOf(peer) ? neighbour : undefined,
+    )
+  }
+
+  #noteLife(peer: NodeId, neighbour: Neighbour | undefined): void {
     if (neighbour !== undefined) {
       neighbour.heardAt = this.#now
       neighbour.failures = 0
@@ -220,11 +240,6 @@ export class Prober {
       neighbour.isHinted = false
       if (neighbour.heardAt > neighbour.staleAt) this.#reschedule(peer)
     }
-    this.#ports.found(peer, HEARD)
-  }
-
-  /** The peer sent something on a socket of its own. It lives, but the connection must still be probed. */
-  heardBeside(peer: NodeId): void {
     this.#ports.found(peer, HEARD)
   }
 

@@ -91,7 +91,7 @@ test('flush delivers all although the sockets have gone silent', async () => {
 }, 60_000)
 
 test('a connection that goes silent is replaced, although messages pass on the sockets', async () => {
-  const { a, b, both, port } = await oneWayPair({ profile: 'lan' })
+  const { a, b, both, port } = await oneWayPair({ profile: 'lan', downPeriodMs: 16_000 })
   await untilWay(both, 'socket')
   for (const connection of port.open(false)) connection.isSilent = true
   a.registry.register({ name: 'Late', version: '1.0.0' })
