@@ -124,14 +124,22 @@ export class Outbox {
     this.#watch()
   }
 
+  /** The sender cannot wait any longer. A receiver that has all messages still gets the end mark, and so reports no gap. */
+  stop(): number {
+    const writer = this.queue.length === 0 ? this.#writer : undefined
+    if (writer?.mark === 'none') writer.mark = 'due'
+    writer?.write()
+    return this.giveUp('closed', writer?.mark === 'sent' ? writer.channel : undefined)
+  }
+
   /** Drops all messages, and returns their number. */
-  giveUp(state: 'down' | 'closed'): number {
+  giveUp(state: 'down' | 'closed', keeps?: Channel): number {
     if (this.#state === 'closed') return 0
     const { length } = this.queue
     this.#state = state
     this.isUnserved = state === 'closed' && length === this.queue.end
     this.queue.confirm(this.queue.end)
-    this.#hangUp()
+    this.#hangUp(keeps)
     this.#patience.reset()
     this.#release()
     return length

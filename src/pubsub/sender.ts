@@ -164,8 +164,7 @@ export class MessageSender {
     this.#turn?.cancel()
     this.#turn = undefined
     // A member that has been cut off for the whole life of this sender cannot know of the loss.
-    for (const outbox of this.links.values())
-      this.#parts.drop('unconfirmed', outbox.giveUp('closed'), outbox.node)
+    for (const outbox of this.links.values()) this.#parts.drop('unconfirmed', outbox.stop(), outbox.node)
     this.links.clear()
   }
 

@@ -36,6 +36,8 @@ interface Job {
   readonly startedAt: number
   /** Whether its seed is one that no fault touches. */
   readonly hasSeed: boolean
+  /** A member that is stopping may still confirm a message, although its subscribers get no more. */
+  readonly isSeedStopping: boolean
   /** The indexes of the lives that have got its message, once for each delivery. */
   readonly reached: number[]
   readonly warnings: readonly string[]
@@ -189,7 +191,8 @@ class World {
     const seed = this.#pick(this.#nodes)!
     const { logger, warnings } = keptLog()
     const hasSeed = this.#nodes.indexOf(seed) < SPARED
-    const job: Job = { startedAt: this.#now, hasSeed, reached: [], warnings }
+    const isSeedStopping = this.#busyUntil.get(seed) === Infinity
+    const job: Job = { startedAt: this.#now, hasSeed, isSeedStopping, reached: [], warnings }
     const number = this.jobs.push(job) - 1
     const setup = { net: this.#net, name: `job${number}`, join: [seed.address], options: { logger } }
     const node = await SimNode.start(setup)
@@ -324,13 +327,14 @@ function checkVisits(sender: Life, receiver: Life, calmAt: number): void {
   }
 }
 
-function checkJob({ startedAt, hasSeed, reached, warnings, dropped }: Job, lives: readonly Life[]): void {
+function checkJob(given: Job, lives: readonly Life[]): void {
+  const { startedAt, hasSeed, isSeedStopping, reached, warnings, dropped } = given
   const job = `the job at ${startedAt}`
   expect(dropped, `M4: ${job} ends`).toBeDefined()
   expect(reached, `M1: ${job}`).toEqual([...new Set(reached)])
   const spared = lives.slice(0, SPARED).filter(({ readyAt }) => readyAt < startedAt)
   if (hasSeed) for (const { index } of spared) expect(reached, `M1: ${job}`).toContain(index)
-  if (reached.length > 0) return
+  if (reached.length > 0 || isSeedStopping) return
   expect(dropped, `M3: ${job} counts its loss`).toBeGreaterThan(0)
   expect(warnings.join(), `M3: ${job} logs its loss`).toContain('pubsub')
 }

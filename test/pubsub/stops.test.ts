@@ -64,13 +64,15 @@ it.each(['close', 'shutdown'] as const)(
 it('a shutdown gives up the backlog of the own subscribers at its deadline, and logs that', () =>
   simulate({ seed: 1 }, async (net) => {
     const { logger, warnings } = keptLog()
-    const [a] = await members(1, { net, logger })
+    const [a, b] = await members(2, { net, each: (index) => (index === 0 ? { logger } : {}) })
     const { registry } = a.node
     slowDown(a)
     publishAll(a, numbers(10_000))
     const startedAt = net.clock.now()
     await net.settle(registry.shutdown({ graceMs: 3_000, settleMs: 0 }))
     expect(net.clock.now() - startedAt).toSatisfy((ms: number) => ms >= 4_000 && ms <= 4_500)
+    await net.run(10_000)
+    expect(b.seen).toEqual(numbers(10_000))
     const rest = 10_000 - a.seen.length
     expect(a.seen).toEqual(numbers(10_000 - rest))
     expect(registry.diagnostics().pubsub.dropped).toBe(rest)
