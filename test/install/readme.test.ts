@@ -26,6 +26,8 @@ async function pathWith(manager: string): Promise<string> {
   return `${join(folder, 'node_modules/.bin')}:${USER_ENV.PATH}`
 }
 
+/** `pnpm init` would otherwise pin the newest pnpm, and the next command would download that in place of ours. */
+const OWN_PNPM = { pnpm_config_init_package_manager: 'false' }
 const NO_SCRIPTS = { npm_config_ignore_scripts: 'true', pnpm_config_ignore_scripts: 'true' }
 
 test('npm 12 sets up a clone without a warning, and packs it also where scripts are blocked', async () => {
@@ -47,7 +49,7 @@ test.each([
   ['pnpm', 'a git URL', 'pnpm add "$url', {}],
 ])('%s installs from %s, and the first sample runs', async (manager, _source, line, settings) => {
   const [folder, PATH] = [await emptyFolder(), await pathWith(manager)]
-  const env = { PATH, checkout: resolve('.'), tarball: await pack(), ...settings }
+  const env = { PATH, checkout: resolve('.'), tarball: await pack(), ...OWN_PNPM, ...settings }
   expect(await shell(folder, `exec 2>&1\n${commandsWith(line)}`, env)).not.toMatch(/npm warn install-scripts/)
   if (manager !== 'pnpm') expect(await shell(folder, 'ls node_modules')).toBe('@types\nrollcall\nundici')
   const command = manager === 'pnpm' ? 'pnpm exec rollcall' : 'npx --no -- rollcall'
