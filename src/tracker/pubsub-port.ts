@@ -73,10 +73,7 @@ export interface PubSubDriver {
 }
 
 export interface PubSubParts {
-  readonly transport: Pick<
-    Transport,
-    'id' | 'open' | 'openSocket' | 'neighbours' | 'allows' | 'keepConnected'
-  >
+  readonly transport: Omit<Transport, 'start' | 'stop'>
   readonly load: Load
   readonly report: Report
   /** Something has arrived from a neighbour. It shows that the neighbour lives, even if its pongs wait behind messages. */
