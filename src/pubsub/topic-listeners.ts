@@ -21,9 +21,15 @@ export interface Subscriber {
   ownEnd: number
 }
 
+/**
+ * A subscription counts from the start of its turn, which is taken to be at most so long ago, ms. A server may accept a client, and
+ * subscribe for it only after that. What the client causes meanwhile must still arrive.
+ */
+const TURN_MS = 200
+
 interface Entry {
   readonly serial: number
-  /** When it was added, by `steadyNow`. */
+  /** When it was added at the earliest, by `steadyNow`. */
   readonly since: number
   readonly send: Listener
   readonly owner: Subscriber
@@ -60,7 +66,7 @@ export class TopicListeners {
       if (until.every(canWrite)) call(message)
       else end()
     })
-    const entry = { serial: this.#serial++, since: steadyNow(this.#clock), send, owner }
+    const entry = { serial: this.#serial++, since: steadyNow(this.#clock) - TURN_MS, send, owner }
     const entries = this.#topics.get(topic) ?? new Set<Entry>()
     const end = (): void => {
       if (!ends.delete(end)) return

@@ -113,11 +113,22 @@ describe('a new subscription', () => {
   )
 
   it(
+    'gets a message that was published during its turn',
+    withPair(async (a, b, net) => {
+      a.pubsub.publish('new', 1)
+      await net.run(190)
+      const seen = subscribe(b, 'new')
+      await net.run(10)
+      expect(seen).toEqual([1])
+    }),
+  )
+
+  it(
     'gets no message that has waited from before it',
     withPair(async (a, b, net) => {
       for (const batch of [[1, 2], [3], [4, 5]]) {
         for (const number of batch) a.pubsub.publish('new', number)
-        await net.run(10)
+        await net.run(210)
       }
       const seen = subscribe(b, 'new')
       for (const number of [6, 7]) a.pubsub.publish('new', number)
