@@ -26,6 +26,7 @@ import type { ResolvedProxyOptions } from './options.ts'
 import { rewriteLinks } from './redirects.ts'
 import { readTarget, requestError } from './request-target.ts'
 import type { Route, RouteTable } from './route-table.ts'
+import { keyError } from './url-key.ts'
 
 type Controller = Dispatcher.DispatchController
 
@@ -105,7 +106,7 @@ export class Forwarding implements CallHandler {
     if (route.preserveHost && authority !== '') headers.push('host', authority)
     caller.send(
       route.service,
-      this.#planOf(route, address),
+      this.#planOf(route, path, address),
       {
         method: request.method ?? 'GET',
         path: path.slice(prefix.length),
@@ -119,13 +120,16 @@ export class Forwarding implements CallHandler {
     )
   }
 
-  #planOf({ plan, keyHeader }: Route, address: string): CallPlan {
+  #planOf({ plan, keyHeader, urlKey }: Route, target: string, address: string): CallPlan {
     if (!usesKey(plan.lookup?.balance) || plan.lookup?.key !== undefined) return plan
+    const inUrl = urlKey?.read(target) ?? ''
+    if (inUrl === '' && urlKey !== undefined && plan.lookup?.balance === 'owner')
+      throw keyError(`needs ${urlKey.place}`)
     const { headers } = this.request
     const header = keyHeader === undefined ? '' : (headers[keyHeader]?.toString() ?? '')
     if (header === '' && keyHeader !== undefined && plan.lookup?.balance === 'owner')
       throw new HttpError('ROLLCALL_INVALID_ARGUMENT', 400, `The request needs the header ${keyHeader}`)
-    const key = header || clientAddress(headers, address, this.#context.options.isTrusted)
+    const key = inUrl || header || clientAddress(headers, address, this.#context.options.isTrusted)
     return { ...plan, lookup: { ...plan.lookup, key } }
   }
 

@@ -7,6 +7,7 @@ import { argumentError, checkOptions } from '../../base/validation.ts'
 import { nameOf } from '../../registry/lookup/query.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { ServiceRef } from '../../registry/api/types.ts'
+import { keyInPath, keyInQuery, type UrlKey } from './url-key.ts'
 
 /** Sends some requests to a service. The options of a call apply too, such as `requirement`, `balance` and `retry`. */
 export interface ProxyRoute extends RequestOptions {
@@ -26,6 +27,16 @@ export interface ProxyRoute extends RequestOptions {
    * `hash`, that also holds for a request without this header. With `owner`, such a request gets 400.
    */
   readonly keyHeader?: string | undefined
+  /**
+   * Like `keyHeader`, but the key is this parameter of the query: `'doc'` for `/edit?doc=plan`. It is decoded, so it equals the key
+   * of a call. A request gets 400 if the parameter is repeated, or is not percent-encoded UTF-8.
+   */
+  readonly keyQuery?: string | undefined
+  /**
+   * Like `keyQuery`, but the key is a segment of the path. 1 is the first segment after `path`: `plan` in `/docs/plan/edit`, if
+   * `path` is `/docs`.
+   */
+  readonly keySegment?: number | undefined
   /** Names the route in events and metrics. Default: its host and path. */
   readonly name?: string | undefined
 }
@@ -45,8 +56,11 @@ export interface Route {
   /** The path with its final wildcard. */
   readonly pattern: string
   readonly keyHeader: string | undefined
+  readonly urlKey: UrlKey | undefined
   readonly plan: CallPlan
 }
+
+const KEY_FIELDS = ['keyHeader', 'keyQuery', 'keySegment'] as const
 
 const ROUTE_FIELDS = [
   'service',
@@ -55,7 +69,7 @@ const ROUTE_FIELDS = [
   'stripPath',
   'preserveHost',
   'rewriteLocation',
-  'keyHeader',
+  ...KEY_FIELDS,
   'name',
   ...REQUEST_FIELDS,
 ]
@@ -132,6 +146,34 @@ const isList = (value: unknown): boolean => Array.isArray(value)
 const textFault = (pattern: RegExp, rule: string) => (value: unknown) =>
   typeof value === 'string' && pattern.test(value) ? undefined : rule
 
+function checkKeyOptions(route: ProxyRoute): void {
+  const first = (['key', ...KEY_FIELDS] as const).find((field) => route[field] !== undefined)
+  for (const field of KEY_FIELDS)
+    checkGiven(field, route[field], () => {
+      if (!usesKey(route.balance))
+        return "must be left out: it works with the balances 'hash' and 'owner' only"
+      return field === first
+        ? undefined
+        : `must be left out: a route has one key, and this one has the option ${first}`
+    })
+  checkGiven('keyHeader', route.keyHeader, textFault(/^[\w-]+$/, 'must be the name of a header'))
+  checkGiven(
+    'keyQuery',
+    route.keyQuery,
+    textFault(/^[^\p{Cc}?&=#]+$/u, 'must be the name of a query parameter, without ?, &, = and #'),
+  )
+  checkGiven('keySegment', route.keySegment, (number) =>
+    Number.isSafeInteger(number) && number >= 1
+      ? undefined
+      : 'must be an integer from 1, which is the first segment after path',
+  )
+}
+
+function urlKeyOf({ keyQuery, keySegment }: ProxyRoute, prefix: string): UrlKey | undefined {
+  if (keyQuery !== undefined) return keyInQuery(keyQuery)
+  return keySegment === undefined ? undefined : keyInPath(prefix, keySegment)
+}
+
 function readRoute(registry: Registry, route: ProxyRoute): Route {
   checkOptions(route, ROUTE_FIELDS)
   const { service, host = '', path = '/', keyHeader, name } = route
@@ -152,30 +194,26 @@ function readRoute(registry: Registry, route: ProxyRoute): Route {
   checkGiven('stripPath', stripPath, flagFault)
   checkGiven('preserveHost', preserveHost, flagFault)
   checkGiven('rewriteLocation', rewriteLocation, flagFault)
-  checkGiven(
-    'keyHeader',
-    keyHeader,
-    usesKey(route.balance)
-      ? textFault(/^[\w-]+$/, 'must be the name of a header')
-      : () => "must be left out: it works with the balances 'hash' and 'owner' only",
-  )
+  checkKeyOptions(route)
   checkGiven('name', name, textFault(/^\P{Cc}+$/u, 'must be a text of one line'))
   const plan = planOf(route)
   registry.select(service, plan.requirement, plan.lookup)
   // The header `Host` also names the certificate that an instance must have. A client must not choose that.
   const isHostChosen = preserveHost && !/^\w/.test(host) && plan.servername === undefined
   const pattern = path.replace(/\/+$/, '')
+  const prefix = pattern.replace(/(?:\/+\*{1,2})+$/, '')
   return {
     name: name ?? host + path,
     service,
     serviceName: nameOf(service),
     host: host === '*' ? '' : host.toLowerCase(),
-    path: pattern.replace(/(?:\/+\*{1,2})+$/, ''),
+    path: prefix,
     pattern,
     stripPath,
     preserveHost,
     rewriteLocation,
     keyHeader: keyHeader?.toLowerCase(),
+    urlKey: urlKeyOf(route, prefix),
     plan: isHostChosen ? { ...plan, servername: NAME_OF_ADDRESS } : plan,
   }
 }
