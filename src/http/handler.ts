@@ -18,13 +18,15 @@ export interface HttpHandler extends Disposable {
 }
 
 /**
- * Creates the HTTP API of a registry as a request listener. Without `readToken` or `allowAnyone`, it refuses a read without a
- * token that arrives beyond loopback, or that a proxy has forwarded from there. Its event streams end when `registry.stopping` aborts.
+ * Creates the HTTP API of a registry as a request listener. Its event streams end when `registry.stopping` aborts.
+ *
+ * A read needs a token, unless you set `allowAnyone`. That holds on loopback too, because a proxy in front of your server makes
+ * every client look local. `/healthz` and `/readyz` never need a token.
  *
  * Throws `ROLLCALL_INVALID_ARGUMENT`, and `ROLLCALL_CLOSED` when the registry is closed.
  *
  * @example
- * http.createServer(httpHandler(registry, { token })).listen(8080)
+ * http.createServer(httpHandler(registry, { readToken })).listen(8080)
  */
 export function httpHandler(registry: Registry, options: HttpOptions = {}): HttpHandler {
   const api = createApi(registry, resolveHttpOptions(options))

@@ -17,12 +17,12 @@ export interface HttpOptions {
   readonly token?: string | undefined
   /**
    * Bearer token for reads only. It must differ from `token`. The value `undefined` throws, so that a missing variable cannot
-   * open the API. Default: none, so reads on loopback need no token.
+   * open the API. Default: none.
    */
   readonly readToken?: string | undefined
   /**
-   * Lets everyone who reaches the port read without a token, also beyond loopback. It has no effect beside `readToken`, and
-   * none on writes and levers. Default false.
+   * Lets everyone who reaches the port read without a token. It has no effect beside `readToken`, and none on writes and
+   * levers. Default false. `serveHttp` does not need it on loopback, unless you set `hosts`.
    */
   readonly allowAnyone?: boolean | undefined
   /** Bearer token for levers and reads. It must differ from the other tokens. Default: none, so nobody can pull a lever over HTTP. */
@@ -80,7 +80,12 @@ export interface HttpOptions {
 }
 
 export interface HttpServerOptions extends HttpOptions {
-  /** Address to listen on. Default `127.0.0.1`. Beyond loopback, the API needs `readToken` or `allowAnyone`. */
+  /**
+   * Address to listen on. Default `127.0.0.1`. Beyond loopback, the API needs `readToken` or `allowAnyone`.
+   *
+   * On loopback and without `readToken`, every program of this machine may read. That includes a proxy or a tunnel, so set
+   * `readToken` before you point one at this port.
+   */
   readonly host?: string | undefined
   /** Port to listen on, or 0 for any free port. Default 7780. */
   readonly port?: number | undefined
@@ -237,17 +242,22 @@ export function resolveServerOptions(options: HttpServerOptions): {
   checkWholeNumber('maxConnections', maxConnections, 1)
   positiveNumber('maxConnectionsPerAddress', maxConnectionsPerAddress)
   const resolved = resolveHttpOptions(handlerOptions)
-  if (resolved.readToken === undefined && !resolved.allowAnyone && !listensOnLoopback(host)) {
-    throw argumentError(
-      'The option host',
-      host,
-      'beyond loopback, the HTTP API needs the option readToken (for the command: ROLLCALL_READ_TOKEN). To let everyone who reaches the port read all services, set allowAnyone (--allow-anyone)',
-    )
-  }
+  if (resolved.readToken === undefined && !resolved.allowAnyone) checkIsLocal(host, options.hosts)
   return {
     listen: { host, port, maxConnections, maxConnectionsPerAddress },
-    apiOptions: { ...resolved, hosts: [...resolved.hosts, host.toLowerCase()] },
+    // The server has passed the check above, so it has a `readToken`, or else all who reach it may read.
+    apiOptions: { ...resolved, allowAnyone: true, hosts: [...resolved.hosts, host.toLowerCase()] },
   }
+}
+
+const READ_RULE =
+  'the HTTP API needs the option readToken (for the command: ROLLCALL_READ_TOKEN). To let everyone who reaches the port read all services, set allowAnyone (--allow-anyone)'
+
+/** Throws if the options say that other machines use the server. On loopback, further host names are for a proxy. */
+function checkIsLocal(host: string, hosts: readonly string[] | undefined): void {
+  if (!listensOnLoopback(host)) throw argumentError('The option host', host, `beyond loopback, ${READ_RULE}`)
+  if (hosts !== undefined)
+    throw argumentError('The option hosts', hosts, `with further host names, as behind a proxy, ${READ_RULE}`)
 }
 
 /** The system also listens on spellings such as 127.1 and 127.0.0.01, which a URL turns into the normal one. */

@@ -42,7 +42,7 @@ const CLOSE_GRACE_MS = 1_000
  * Starts an HTTP server for the API of a registry. By default only this machine can reach it. Resolves when it listens.
  *
  * Rejects with:
- * - `ROLLCALL_INVALID_ARGUMENT`: for example, `host` is beyond loopback, and neither `readToken` nor `allowAnyone` is set
+ * - `ROLLCALL_INVALID_ARGUMENT`: for example, `host` is beyond loopback or `hosts` is set, and neither `readToken` nor `allowAnyone` is set
  * - `ROLLCALL_CLOSED`: the registry is closed, or closes during the start
  * - `ROLLCALL_START_FAILED`: it cannot listen, for example because the port is in use
  *

@@ -68,7 +68,7 @@ export interface HandlerFixture {
   readonly net: SimulatedNetwork
 }
 
-/** Runs a scenario with one node and its handler, on a virtual clock. */
+/** Runs a scenario with one node and its handler, on a virtual clock. Reads need no token, unless `options` say so. */
 export const withHandler = (
   scenario: (fixture: HandlerFixture) => Promise<void> | void,
   options: HttpOptions = {},
@@ -76,7 +76,7 @@ export const withHandler = (
   simulate({ seed: 1 }, async (net) => {
     const [node] = (await cluster(1, { net })) as [SimNode]
     const { registry, clock } = node
-    const handler = httpHandler(registry, { clock, ...options })
+    const handler = httpHandler(registry, { clock, allowAnyone: true, ...options })
     await scenario({ send: senderTo(handler), handler, registry, node, net })
     handler.close()
   })

@@ -12,7 +12,7 @@ const withNode = (
 ): Promise<void> =>
   simulate({ seed: 1 }, async (net) => {
     const [{ registry, clock }] = (await cluster(1, { net })) as [SimNode]
-    const handler = httpHandler(registry, { clock, ...options })
+    const handler = httpHandler(registry, { allowAnyone: true, clock, ...options })
     const ask: Ask = (url, method = 'GET') =>
       inject((request, response) => handler(request, response), { url, method })
     await scenario(ask, handler)

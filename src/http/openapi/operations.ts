@@ -61,7 +61,7 @@ const TOKEN_ERRORS = {
 const TOKEN_REQUIRED = [{ bearer: [] }]
 const TOKEN_OPTIONAL = [{}, { bearer: [] }]
 
-/** An operation that needs a token with the option `readToken`, and beyond loopback unless `allowAnyone` is set. */
+/** An operation that needs a token, unless the API lets everyone read. */
 export const readOperation = (
   operationId: string,
   summary: string,

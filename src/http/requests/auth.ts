@@ -1,22 +1,10 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
-import { CLIENT_HEADERS, clientsIn } from '../../base/forwarded.ts'
-import { interfaceAddresses, isLoopback } from '../../base/this-host.ts'
 import type { ResolvedHttpOptions } from '../options.ts'
 import { HttpError } from '../responses/problem.ts'
 
 /** Who may use a route. `open`: everybody, without a token. */
-type Access = 'open' | 'read' | 'write' | 'admin'
-
-/** What a route demands of its clients. */
-export interface Guard {
-  readonly access: Access
-  /**
-   * When Envoy polls over loopback, it puts another address of its machine into `X-Forwarded-For`, and can send no token. Other
-   * routes do not trust such an address, because behind NAT a stranger may seem to come from it.
-   */
-  readonly isForEnvoy?: boolean
-}
+export type Access = 'open' | 'read' | 'write' | 'admin'
 
 const CHALLENGE = { 'WWW-Authenticate': 'Bearer realm="rollcall"' }
 
@@ -35,14 +23,14 @@ export class Auth {
   }
 
   /** Throws `ROLLCALL_HTTP_UNAUTHORIZED` or `ROLLCALL_HTTP_FORBIDDEN` when the request may not use the route. */
-  check({ access, isForEnvoy = false }: Guard, request: IncomingMessage): void {
+  check(access: Access, request: IncomingMessage): void {
     if (access === 'open') return
     const given = bearerOf(request.headers.authorization)
     if (access === 'read' && this.#read === undefined) {
-      if (this.#allowAnyone || isOnLoopback(request, isForEnvoy)) return
+      if (this.#allowAnyone) return
       if (given === undefined)
         throw forbidden(
-          'Reads beyond loopback need a token, also through a proxy: set the option readToken, or allowAnyone to let everyone read',
+          'Reads need a token: set the option readToken, or set allowAnyone to let everyone read',
         )
     }
     if (access === 'write' && this.#write === undefined)
@@ -60,17 +48,6 @@ export class Auth {
     if (access === 'write' && !mayWrite)
       throw forbidden(isAdmin ? 'This token allows levers and reads only' : 'This token allows reads only')
   }
-}
-
-/** Whether a request has arrived on loopback, and no proxy says that it comes from elsewhere. */
-function isOnLoopback({ socket: { localAddress }, headers }: IncomingMessage, isForEnvoy: boolean): boolean {
-  // A connection to a Unix socket has no address, and comes from this machine too.
-  if (localAddress !== undefined && !isLoopback(localAddress)) return false
-  const clients = CLIENT_HEADERS.flatMap((name) => clientsIn(headers, name)).filter(
-    (each) => !isLoopback(each),
-  )
-  const own = isForEnvoy ? interfaceAddresses() : []
-  return clients.every((client) => own.includes(client))
 }
 
 const forbidden = (detail: string): HttpError => new HttpError('ROLLCALL_HTTP_FORBIDDEN', 403, detail)

@@ -206,7 +206,10 @@ describe('a server that is not rollcall', () => {
 test('over https, the command asks only a server whose certificate it trusts', async () => {
   const { folder, cert, key } = await makeCertificate()
   const { registry } = await open()
-  const server = createSecureServer({ cert, key }, httpHandler(registry)).listen(0, '127.0.0.1')
+  const server = createSecureServer({ cert, key }, httpHandler(registry, { allowAnyone: true })).listen(
+    0,
+    '127.0.0.1',
+  )
   await once(server, 'listening')
   onTestFinished(() => server.close().closeAllConnections())
   const args = ['services', '--url', `https://127.0.0.1:${(server.address() as AddressInfo).port}`]

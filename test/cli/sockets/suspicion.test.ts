@@ -50,7 +50,7 @@ test('every table of instances shows the suspicion, and JSON has the plain insta
 
 test('behind a proxy that does not pass the nodes, the table comes with a warning', async () => {
   using net = new SimulatedNetwork({ seed: 1 })
-  const handle = httpHandler((await withSuspect(net)).registry)
+  const handle = httpHandler((await withSuspect(net)).registry, { allowAnyone: true })
   const proxy = createServer((request, response) => {
     if (request.url === '/v1/nodes') response.writeHead(403).end()
     else handle(request, response)

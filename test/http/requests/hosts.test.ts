@@ -56,6 +56,15 @@ test.each(['0.0.0.0', '0', '::', '10.0.0.7', '127.example', 'no name'])(
   },
 )
 
+test('a server on loopback with further host names, as behind a proxy, needs readToken or allowAnyone', () => {
+  const hosts = ['ours.example']
+  expect(() => resolveServerOptions({ hosts, token: 'write-me' })).toThrow(
+    /option hosts.*readToken.*allowAnyone/,
+  )
+  for (const options of [{ readToken: 'read-me' }, { allowAnyone: true }])
+    expect(resolveServerOptions({ hosts, ...options }).apiOptions.hosts).toContain('ours.example')
+})
+
 test.each([
   ['*', ['example.com', '[::1]:7780'], []],
   [

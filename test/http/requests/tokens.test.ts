@@ -2,7 +2,6 @@ import crypto, { createHash } from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import { describe, expect, test, vi } from 'vitest'
 import type { HttpOptions } from '../../../src/http/index.ts'
-import { mockInterfaces } from '../../support/interfaces.ts'
 import { bearer, codeIn, withHandler } from '../handler-fixture.ts'
 
 const SERVICE = { name: 'S', version: '1.0.0', leaseMs: 10_000 }
@@ -31,11 +30,14 @@ const outcome = async (
   to = '127.0.0.1',
 ): Promise<unknown> => {
   let seen: unknown
-  await withHandler(async ({ send, registry }) => {
-    registry.register({ name: 'S', version: '1.0.0' })
-    const reply = await send(line, { headers, to, ...(line.startsWith('PUT') && { body: SERVICE }) })
-    seen = reply.status < 400 ? reply.status : [reply.status, codeIn(reply)]
-  }, options)
+  await withHandler(
+    async ({ send, registry }) => {
+      registry.register({ name: 'S', version: '1.0.0' })
+      const reply = await send(line, { headers, to, ...(line.startsWith('PUT') && { body: SERVICE }) })
+      seen = reply.status < 400 ? reply.status : [reply.status, codeIn(reply)]
+    },
+    { allowAnyone: undefined, ...options },
+  )
   return seen
 }
 
@@ -50,14 +52,15 @@ describe('without a token', () => {
     expect(await outcome(line, { readToken: 'read-me' }, bearer('read-me'))).toEqual(FORBIDDEN)
   })
 
-  test.each(READS)('reads need no token: %s', async (path) => {
-    expect(await outcome(`GET ${path}`, {})).toBe(200)
-    expect(await outcome(`GET ${path}`, { token: 'write-me' })).toBe(200)
-    expect(await outcome(`GET ${path}`, { token: 'write-me' }, bearer('nonsense'))).toBe(200)
+  test.each(READS)('allowAnyone lets everyone read %s', async (path) => {
+    const options = { token: 'write-me', allowAnyone: true }
+    expect(await outcome(`GET ${path}`, options)).toBe(200)
+    expect(await outcome(`GET ${path}`, options, bearer('nonsense'))).toBe(200)
   })
 })
 
-describe.each(['10.0.0.7', '::ffff:10.0.0.7', 'fd00::7'])('a request that arrives at %s', (to) => {
+// Behind a proxy on the same machine, every request arrives on loopback.
+describe.each(['127.0.0.1', '::1', '10.0.0.7', 'fd00::7'])('a request that arrives at %s', (to) => {
   test.each([...READS, '/v1/events', '/v1/sd/traefik'])('cannot read %s without a token', async (path) => {
     expect(await outcome(`GET ${path}`, {}, {}, to)).toEqual(FORBIDDEN)
     expect(await outcome(`GET ${path}`, { token: 'write-me' }, {}, to)).toEqual(FORBIDDEN)
@@ -81,51 +84,24 @@ describe.each(['10.0.0.7', '::ffff:10.0.0.7', 'fd00::7'])('a request that arrive
   })
 })
 
-describe.each([
-  { 'x-forwarded-for': '203.0.113.9' },
-  { 'x-forwarded-for': '127.0.0.1, 203.0.113.9' },
-  { 'x-forwarded-for': '203.0.113.9:4711,127.0.0.1' },
-  { 'x-forwarded-for': '127.0.0.1', forwarded: 'for=203.0.113.9' },
-  { 'x-real-ip': '203.0.113.9' },
-  { forwarded: 'proto=https;For="[2001:db8::9]:4711"' },
-  { forwarded: 'for=127.0.0.1;host=", for=203.0.113.9' },
-  { forwarded: 'for=unknown' },
-  { forwarded: 'for=_hidden' },
-])('a request on loopback with %j', (headers) => {
-  test('reads only with a token or allowAnyone, and can probe', async () => {
-    const token = 'write-me'
+test('a read on a Unix socket needs a token, and so does the feed for Envoy', () =>
+  withHandler(
+    async ({ send }) => {
+      const body = { resource_names: ['S'] }
+      expect((await send('GET /v1/nodes')).status).toBe(403)
+      expect((await send('POST /v3/discovery:endpoints', { body })).status).toBe(403)
+    },
+    { allowAnyone: undefined },
+  ))
+
+test.each(['127.0.0.1', '203.0.113.9'])(
+  'a forwarding header that names %s changes nothing',
+  async (client) => {
+    const headers = { 'x-forwarded-for': client, forwarded: `for=${client}`, 'x-real-ip': client }
     expect(await outcome('GET /v1/nodes', {}, headers)).toEqual(FORBIDDEN)
-    expect(await outcome('GET /v1/nodes', { token }, { ...headers, ...bearer(token) })).toBe(200)
     expect(await outcome('GET /v1/nodes', { allowAnyone: true }, headers)).toBe(200)
-    for (const path of ['/healthz', '/readyz']) expect(await outcome(`GET ${path}`, {}, headers)).toBe(200)
-  })
-})
-
-test.each([
-  { 'x-forwarded-for': '127.0.0.1, ::1' },
-  { 'x-forwarded-for': '' },
-  { forwarded: 'for="[::1]:4711";host="shop.example";by=203.0.113.9, for=127.0.0.1:80' },
-])('a read on loopback with %j needs no token', async (headers) => {
-  expect(await outcome('GET /v1/nodes', {}, headers)).toBe(200)
-})
-
-test('another address of this machine counts as loopback only in the feed for Envoy, which names one', async () => {
-  mockInterfaces()('198.51.100.5', '2001:db8::5')
-  await withHandler(async ({ send }) => {
-    const statusFor = async (client: string): Promise<number> => {
-      const request = { headers: { 'x-forwarded-for': client }, body: { resource_names: ['S'] } }
-      return (await send('POST /v3/discovery:endpoints', request)).status
-    }
-    for (const own of ['198.51.100.5', '::ffff:198.51.100.5', '2001:DB8::5'])
-      expect(await statusFor(own)).toBe(200)
-    expect(await statusFor('198.51.100.6, 198.51.100.5')).toBe(403)
-    expect((await send('GET /v1/nodes', { headers: { 'x-forwarded-for': '198.51.100.5' } })).status).toBe(403)
-  })
-})
-
-test.each(['::1', '::ffff:127.0.0.1'])('a read that arrives at %s needs no token', async (to) => {
-  expect(await outcome('GET /v1/nodes', {}, {}, to)).toBe(200)
-})
+  },
+)
 
 describe('with tokens', () => {
   test.each(WRITES)('writes need the write token: %s', async (line) => {

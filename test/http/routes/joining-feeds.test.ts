@@ -7,7 +7,7 @@ const BILLING = { name: 'Billing', version: '1.0.0', address: '127.0.0.1:4000' }
 
 async function withoutSeed(net: SimulatedNetwork) {
   const { registry, clock } = await SimNode.start({ net, name: 'a', join: [simAddress('b')], options: {} })
-  const send = senderTo(httpHandler(registry, { clock }))
+  const send = senderTo(httpHandler(registry, { allowAnyone: true, clock }))
   /** What all three feeds answer: whether they list Billing, or their status. */
   const poll = async () => {
     const replies = await Promise.all([

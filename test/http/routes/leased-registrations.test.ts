@@ -25,7 +25,7 @@ describe('PUT', () => {
   test('registers a service that every node can find', async () => {
     await simulate({ seed: 1 }, async (net) => {
       const [a, b] = (await cluster(2, { net, flush: 'eager' })) as [SimNode, SimNode]
-      const send = senderTo(httpHandler(a.registry, { clock: a.clock, token: 't' }))
+      const send = senderTo(httpHandler(a.registry, { allowAnyone: true, clock: a.clock, token: 't' }))
       const spec = {
         ...{ name: 'Mail', version: '1.0.0', address: 'http://h:1', zone: 'north', weight: 2 },
         ...{ functions: { 'send/2': { timeoutMs: 500 } }, timeoutMs: 900, retry: { limit: 1, afterMs: 10 } },
@@ -368,7 +368,7 @@ test('a handler lists only registrations made through it', async () => {
   await withToken(async ({ send, registry, node }) => {
     registry.register({ name: 'Mine', version: '1.0.0' })
     await put(send, MAIL)
-    const other = senderTo(httpHandler(registry, { clock: node.clock, token: 't' }))
+    const other = senderTo(httpHandler(registry, { allowAnyone: true, clock: node.clock, token: 't' }))
     expect((await other('GET /v1/registrations')).json).toEqual({ registrations: [] })
   })
 })

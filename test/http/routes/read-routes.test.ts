@@ -33,7 +33,7 @@ describe('services', () => {
   test('filters by the id or the name of a node', async () => {
     await simulate({ seed: 1 }, async (net) => {
       const [a, b] = (await cluster(2, { net, flush: 'eager' })) as [SimNode, SimNode]
-      const send = senderTo(httpHandler(a.registry, { clock: a.clock }))
+      const send = senderTo(httpHandler(a.registry, { allowAnyone: true, clock: a.clock }))
       a.registry.register({ name: 'S', version: '1.0.0' })
       b.registry.register({ name: 'S', version: '2.0.0' })
       await net.run(3_000)
@@ -158,7 +158,7 @@ test('explain returns the result of the registry', async () => {
 test('nodes and diagnostics return the data of the registry, including nodes that are down', async () => {
   await simulate({ seed: 1 }, async (net) => {
     const [a, b, c] = (await cluster(3, { net })) as [SimNode, SimNode, SimNode]
-    const send = senderTo(httpHandler(a.registry, { clock: a.clock }))
+    const send = senderTo(httpHandler(a.registry, { allowAnyone: true, clock: a.clock }))
     b.crash()
     c.stall(8_000)
     await net.run(7_000)

@@ -18,7 +18,7 @@ const cleanups: (() => unknown)[] = []
 
 beforeEach(async () => {
   registry = await createSingleRegistry()
-  handler = httpHandler(registry, { token: 't' })
+  handler = httpHandler(registry, { allowAnyone: true, token: 't' })
 })
 afterEach(async () => {
   handler.close()

@@ -98,7 +98,7 @@ test('a real Prometheus keeps its targets while the node of its feed restarts an
 }) => {
   skip(isProgramMissing('prometheus', 'the test with Prometheus is skipped'))
   const owner = await startRegistry({})
-  let feed = httpHandler(owner)
+  let feed = httpHandler(owner, { allowAnyone: true })
   const { handle, requests } = await addServer(owner, (request, response) => feed(request, response))
   const read = await startPrometheus(`http://${handle.instance.address}`, [])
   const targets = async () =>
@@ -106,7 +106,7 @@ test('a real Prometheus keeps its targets while the node of its feed restarts an
   await expect.poll(targets, { timeout: 120_000 }).toBe(1)
 
   let seeds = ['127.0.0.1:1']
-  feed = httpHandler(await startRegistry({ join: () => seeds }))
+  feed = httpHandler(await startRegistry({ join: () => seeds }), { allowAnyone: true })
   requests.length = 0
   // Prometheus applies a new list within 5 s.
   await expect.poll(() => requests.filter(({ url }) => url!.startsWith('/v1/sd')).length).toBeGreaterThan(7)

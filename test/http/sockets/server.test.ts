@@ -169,7 +169,7 @@ describe('the Host header', () => {
   })
 
   test('can also be one of the option hosts', async () => {
-    const { port } = await fixture.serve({ hosts: ['ours.example'] })
+    const { port } = await fixture.serve({ hosts: ['ours.example'], allowAnyone: true })
     expect(await statusOf(port, 'ours.example')).toBe(200)
     expect(await statusOf(port, 'localhost')).toBe(200)
     expect(await statusOf(port, 'any.example')).toBe(403)

@@ -149,7 +149,7 @@ describePage('the page shows the current data', (fixture) => {
 
   test.each(['/the/path', '/the/path/'])('works at the path %s of an Express app', async (path) => {
     fixture().other.register({ name: 'Mail', version: '1.0.0' })
-    const handler = httpHandler(fixture().hub)
+    const handler = httpHandler(fixture().hub, { allowAnyone: true })
     const server = createServer(express().use('/the/path', handler) as RequestListener)
     await once(server.listen(0, '127.0.0.1'), 'listening')
     onTestFinished(() => {

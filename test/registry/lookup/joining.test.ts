@@ -31,7 +31,7 @@ test('until its first sync, the misses of a node are degraded, and it owns no ke
   simulate({ seed: 1 }, async (net) => {
     const node = await start(net, 'b', 'a')
     const { registry } = node
-    const send = senderTo(httpHandler(registry, { clock: node.clock }))
+    const send = senderTo(httpHandler(registry, { allowAnyone: true, clock: node.clock }))
     registry.register(WEB)
     const answers = async () => [
       registry.lookup('Mail').degraded,

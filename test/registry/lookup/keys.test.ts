@@ -173,7 +173,7 @@ describe('owner', () => {
       await net.until('a suspects d', 30_000, () => a.events('node_suspected').length > 0)
       expect(looked(a.registry, HASH)).not.toEqual(homes)
       expect([looked(a.registry, OWNER), explained(a.registry, OWNER)]).toEqual([homes, homes])
-      const send = senderTo(httpHandler(b.registry, { clock: b.clock }))
+      const send = senderTo(httpHandler(b.registry, { allowAnyone: true, clock: b.clock }))
       for (const [at, key] of KEYS.slice(0, 20).entries()) {
         const { json } = await send(`GET /v1/lookup/Web?balance=owner&key=${encodeURIComponent(key)}`)
         expect(idOf(json as LookupResult)).toBe(homes[at])

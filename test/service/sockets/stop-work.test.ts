@@ -413,7 +413,7 @@ describe('a proxy', () => {
 describe('an event stream of the HTTP API', () => {
   test("in the program's server ends with the drain, while the other routes answer", async () => {
     const { registry, port, warnings } = await offer((request, response) => api(request, response))
-    const api = httpHandler(registry)
+    const api = httpHandler(registry, { allowAnyone: true })
     const other = http.createServer(api)
     await once(other.listen(0, host), 'listening')
     onTestFinished(() => void other.close())
