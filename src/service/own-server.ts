@@ -38,6 +38,7 @@ export async function startServer(
   probes: Probes | undefined,
   { server, listen }: Unbound,
   port: number,
+  timeoutMs: () => number,
 ): Promise<OwnServer> {
   const handlers = new RunningHandlers()
   server.on('request', (request, response) => {
@@ -57,6 +58,7 @@ export async function startServer(
   const closer = new ServerCloser(server, {
     // Real sockets need real time, also under a registry with the clock of a test.
     ...(isSimulated && { clock }),
+    timeoutMs,
     onResponseClose: (response) => handlers.responseClosed(response),
     // Otherwise a caller that has stopped reading would keep the process running for ever.
     sendMs: () => (lifecycle.isClosed ? lifecycle.patienceMs : undefined),
@@ -69,6 +71,7 @@ export async function startServer(
     begin: () => closer.begin(),
     finish: () => closer.finish().then(() => handlers.whenEnded()),
     cut: () => ({ handlers: handlers.cut(), ...closer.cut() }),
+    awaitedMs: () => closer.awaitedMs(),
     whenAnswered: () => Promise.all([closer.whenAnswered(), handlers.whenEnded()]),
   }
   const remove = lifecycle.drain.add(participant)

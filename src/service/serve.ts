@@ -5,6 +5,7 @@ import { checkRegistry } from '../base/checks.ts'
 import { argumentError } from '../base/validation.ts'
 import type { ServiceSpec } from '../registry/api/types.ts'
 import { defineWithin } from '../registry/definition/definition.ts'
+import { longestTimeoutMs } from '../registry/registration/drain-options.ts'
 import { isGrpcServer, type GrpcServer } from '../registry/registration/grpc-server.ts'
 import type { RegistrationHandle } from '../registry/registration/handle.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -66,6 +67,7 @@ export async function serve<Metadata extends object>(
     isOwn,
   )
 
+  let registration: RegistrationHandle | undefined
   let served: RegistrationHandle | undefined
   const probes = { '/healthz': () => !registry.closed, '/readyz': () => served?.ready === true }
   const { simulatedHttp } = registry.local.transport
@@ -80,13 +82,13 @@ export async function serve<Metadata extends object>(
         probeRoutes ? probes : undefined,
         simulated ?? serverFor(registry, host),
         port,
+        () => longestTimeoutMs(registration === undefined ? [] : [registration]),
       )
     : { server: handler, close: (): void => undefined }
   if (!isOwn && !isGrpcServer(server) && server.listening) noteService(server, service.name)
   const endSearch = registry.local.catchingUp.seedSearch.begin()
   const { lifecycle } = registry
   const isLate = lifecycle.isShutDown
-  let registration: RegistrationHandle | undefined
   let endReport = (): void => undefined
   try {
     registration = registry.registerServed(

@@ -36,6 +36,8 @@ export interface Participant {
   finish(): Promise<unknown>
   /** Ends what is left after `finish`. */
   cut(): Lost
+  /** How much longer a caller waits for a response that has not begun, ms. It extends a stop with the default `graceMs`. */
+  awaitedMs?(): number
   /** For a registry that closes without a drain: resolves when the requests of this moment have ended. */
   whenAnswered?(): Promise<unknown>
 }

@@ -5,6 +5,7 @@ import { outsideRequests } from '../context.ts'
 import type { Clock, Timer } from '../time/clock.ts'
 import { inBackground, systemClock } from '../time/system.ts'
 import type { Lost, Participant } from './participant.ts'
+import { COUNTS_BYTES, WaitingCaller } from './waiting-caller.ts'
 
 /**
  * How long our servers keep an idle connection, ms. Load balancers keep theirs for 60 s. If the server closed first, a request
@@ -22,15 +23,13 @@ const LINGER_MS = 1_000
 const SURELY_SENT_BYTES = 65_536
 /** On a socket of HTTP/2: its `bytesWritten` at its latest request. */
 const WRITTEN_BEFORE = Symbol('bytes written before the request')
-/** Bun before 1.5 counts no bytes, so all connections would look unused. */
-const COUNTS_BYTES = !('bun' in process.versions)
 
 /** With the methods that only a server for HTTP/1 has. */
 type AnyServer = Server & { closeAllConnections?: () => void; closeIdleConnections?: () => void }
 
 interface Connection {
   readonly openedAt: number
-  readonly responses: Set<ServerResponse>
+  readonly responses: Map<ServerResponse, WaitingCaller>
   /** Its `bytesRead` when its last request and response had ended. It is idle for as long as that stays. */
   idleAtBytes?: number
   /** When `sendMs` began to count for it. */
@@ -43,6 +42,8 @@ interface CloserHooks {
   /** Default: the system clock. */
   readonly clock?: Clock
   readonly onClose?: () => void
+  /** How long the callers of this server wait for a response, ms. Default 0. */
+  readonly timeoutMs?: () => number
   /** Saves a second listener on each response, where Node warns of the eleventh. */
   readonly onResponseClose?: (response: ServerResponse) => void
   /** For a `finish` without a deadline: how long an ended response may take to be sent. Undefined while there is no limit. */
@@ -69,7 +70,7 @@ export class ServerCloser implements Participant {
   /** With TLS, a connection is here twice: its second socket counts only the decrypted bytes. */
   readonly #connections = new Map<Socket, Connection>()
   readonly #sessions = new Set<ServerHttp2Session>()
-  readonly #streams = new Set<ServerHttp2Stream>()
+  readonly #streams = new Map<ServerHttp2Stream, WaitingCaller>()
   readonly #hooks: CloserHooks
   readonly #closed: PromiseWithResolvers<void> = outsideRequests(() => Promise.withResolvers())
   #phase: 'open' | 'draining' | 'closing' | 'closed' = 'open'
@@ -118,7 +119,7 @@ export class ServerCloser implements Participant {
 
   cut(): Lost {
     const lost = { requests: 0, unread: 0, streams: 0 }
-    for (const { writableFinished, writableEnded, headersSent } of [...this.#responses(), ...this.#streams])
+    for (const { writableFinished, writableEnded, headersSent } of this.#open())
       if (!writableFinished) lost[writableEnded ? 'unread' : headersSent ? 'streams' : 'requests']++
     this.#server.closeAllConnections?.()
     // That method leaves out the connections that have switched to another protocol.
@@ -133,9 +134,15 @@ export class ServerCloser implements Participant {
       : { connections: others }
   }
 
+  awaitedMs(): number {
+    const timeoutMs = this.#hooks.timeoutMs?.() ?? 0
+    return [this.#streams, ...this.#connections.values().map(({ responses }) => responses)]
+      .flatMap((callers) => [...callers.values()])
+      .reduce((most, caller) => Math.max(most, caller.leftMs(timeoutMs)), 0)
+  }
+
   whenAnswered(): Promise<unknown> {
-    const open = [...this.#responses(), ...this.#streams]
-    return Promise.all(open.map((each) => new Promise((resolve) => each.once('close', resolve))))
+    return Promise.all(this.#open().map((each) => new Promise((resolve) => each.once('close', resolve))))
   }
 
   /** Leaves the server as it is. */
@@ -205,7 +212,7 @@ export class ServerCloser implements Participant {
     const now = this.#clock.now()
     let unread = 0
     for (const [socket, connection] of this.#connections) {
-      if (socket.destroyed || ![...connection.responses].some(isBeingSent)) continue
+      if (socket.destroyed || !connection.responses.keys().some(isBeingSent)) continue
       if (now - (connection.sendingSince ??= now) < ms) continue
       socket.destroy()
       unread++
@@ -222,32 +229,34 @@ export class ServerCloser implements Participant {
   }
 
   #responses(): ServerResponse[] {
-    return [...this.#connections.values()].flatMap(({ responses }) => [...responses])
+    return [...this.#connections.values()].flatMap(({ responses }) => [...responses.keys()])
+  }
+
+  #open(): (ServerResponse | ServerHttp2Stream)[] {
+    return [...this.#responses(), ...this.#streams.keys()]
   }
 
   readonly #track = (socket: Socket): Connection => {
     let connection = this.#connections.get(socket)
     if (connection === undefined) {
-      this.#connections.set(socket, (connection = { openedAt: this.#clock.now(), responses: new Set() }))
+      this.#connections.set(socket, (connection = { openedAt: this.#clock.now(), responses: new Map() }))
       const { responses } = connection
       socket.on('close', () => {
         this.#connections.delete(socket)
         // On Deno, a response that waits behind an earlier one gets no event.
-        for (const response of responses) this.#hooks.onResponseClose?.(response)
+        for (const response of responses.keys()) this.#hooks.onResponseClose?.(response)
       })
     }
     return connection
   }
 
-  readonly #onRequest = (
-    { socket }: IncomingMessage,
-    response: ServerResponse | Http2ServerResponse,
-  ): void => {
+  readonly #onRequest = (request: IncomingMessage, response: ServerResponse | Http2ServerResponse): void => {
     // HTTP/2 has no header `Connection`. Its sessions are closed instead.
     if ('stream' in response) return
     if (this.#phase !== 'open') askToClose(response)
+    const { socket } = request
     const connection = this.#track(socket)
-    connection.responses.add(response)
+    connection.responses.set(response, new WaitingCaller(this.#clock, request, response))
     response.on('close', () => {
       connection.responses.delete(response)
       if (response.req.complete) connection.idleAtBytes = socket.bytesRead
@@ -256,12 +265,13 @@ export class ServerCloser implements Participant {
   }
 
   readonly #onSession = (session: ServerHttp2Session): void => {
-    if (this.#server.listening) keepWhileOpen(this.#sessions, session)
+    if (this.#server.listening) this.#sessions.add(session.on('close', () => this.#sessions.delete(session)))
     else session.close()
   }
 
   readonly #onStream = (stream: ServerHttp2Stream): void => {
-    keepWhileOpen(this.#streams, stream)
+    this.#streams.set(stream, new WaitingCaller(this.#clock, stream, stream))
+    stream.on('close', () => this.#streams.delete(stream))
     // This is a proxy, which passes the property on to the socket.
     const socket = stream.session?.socket
     if (socket !== undefined) Reflect.set(socket, WRITTEN_BEFORE, socket.bytesWritten)
@@ -283,9 +293,4 @@ function askToClose(response: ServerResponse): void {
   if (response.headersSent) return
   response.shouldKeepAlive = false
   if (response.hasHeader('connection')) response.setHeader('Connection', 'close')
-}
-
-function keepWhileOpen<Item extends NodeJS.EventEmitter>(items: Set<Item>, item: Item): void {
-  items.add(item)
-  item.on('close', () => items.delete(item))
 }

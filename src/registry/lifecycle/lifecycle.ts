@@ -6,7 +6,7 @@ import { inBackground } from '../../base/time/system.ts'
 import { sleep, waitUntil } from '../../base/time/waits.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { RegistryLog } from '../observers/registry-log.ts'
-import type { Drain } from '../registration/drain.ts'
+import type { Drain, DrainTimes } from '../registration/drain.ts'
 import type { Registrations } from '../registration/registrations.ts'
 import { CleanUps, type CleanUp } from './clean-ups.ts'
 import type { Dependents } from './dependents.ts'
@@ -97,12 +97,12 @@ export class Lifecycle {
   }
 
   /** Runs `after` when the registry has closed, however it closes. */
-  addCleanUp(after: (() => unknown) | undefined, graceMs: number): CleanUp | undefined {
-    this.#patienceMs = Math.max(this.#patienceMs, graceMs)
+  addCleanUp(after: (() => unknown) | undefined, times: DrainTimes): CleanUp | undefined {
+    this.#patienceMs = Math.max(this.#patienceMs, times.graceMs)
     const untilReady = async (): Promise<void> => {
       await this.#closeDependents()
       // `close` leaves the servers as they are, so requests may still be open.
-      if (!(await this.drain.untilAnswered(graceMs))) this.#parts.log.requestsAreLate()
+      if (!(await this.drain.untilAnswered(times))) this.#parts.log.requestsAreLate()
     }
     return after && this.cleanUps.add(after, untilReady)
   }

@@ -2,7 +2,10 @@ import { argumentError, checkOptions } from '../../base/validation.ts'
 import { checkDrain, DRAIN_FIELDS, type DrainOptions } from '../registration/drain-options.ts'
 
 export interface ShutdownOptions extends DrainOptions {
-  /** Starts at the first of these signals. A worker thread never gets one, and warns. Default: starts at once. */
+  /**
+   * Starts at the first of these signals. A worker thread never gets one, and warns. The process may have other work to finish,
+   * so after a signal, calls keep working for `graceMs`, or for 25 s without that option. Default: starts at once.
+   */
   readonly signals?: readonly NodeJS.Signals[] | undefined
   /**
    * The program's own clean-up, such as closing a database. It is called once, when the registry has closed and the open

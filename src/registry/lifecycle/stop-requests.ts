@@ -5,7 +5,7 @@ import type { Clock } from '../../base/time/clock.ts'
 import { isSystemClock } from '../../base/time/system.ts'
 import { nextTurn } from '../../base/timers.ts'
 import { endpointOf } from '../definition/address.ts'
-import { DRAIN_DEFAULTS, type DrainOptions } from '../registration/drain-options.ts'
+import { DRAIN_DEFAULTS, LONGEST_GRACE_MS, type DrainOptions } from '../registration/drain-options.ts'
 import type { DrainTimes } from '../registration/drain.ts'
 import type { Registrations } from '../registration/registrations.ts'
 import type { CleanUp } from './clean-ups.ts'
@@ -47,7 +47,7 @@ export class StopRequests {
   shutdown(options: ShutdownOptions): Promise<void> {
     const { signals, after, ...drain } = checkShutdown(options)
     const lifecycle = this.#lifecycle
-    const cleanUp = lifecycle.addCleanUp(after, this.#timesOf(drain).graceMs)
+    const cleanUp = lifecycle.addCleanUp(after, this.#timesOf(drain))
     if (signals === undefined) this.#join(drain)
     else if (!lifecycle.isClosed) {
       if (!getsSignals) warnOfWorker(signals)
@@ -59,7 +59,7 @@ export class StopRequests {
   /** Sets up the shutdown of `startRegistry`, whose listener is older than the registry. The options are checked. */
   adopt(listener: StopListener, { after, ...drain }: Omit<ShutdownOptions, 'signals'>): void {
     this.#defaults = drain
-    const cleanUp = this.#lifecycle.addCleanUp(after, this.#timesOf(drain).graceMs)
+    const cleanUp = this.#lifecycle.addCleanUp(after, this.#timesOf(drain))
     // Nobody knows this node yet, so there is nothing to settle. The `until` keeps it open until the program has got it.
     if (listener.isRequested) this.#join({ settleMs: 0, until: () => undefined })
     this.#listen(listener, drain, cleanUp)
@@ -86,9 +86,9 @@ export class StopRequests {
     listener.onRequest((cause) => {
       // The last call hears a signal first. So what was set up last is cleaned up first.
       if (cleanUp !== undefined) lifecycle.cleanUps.moveToEnd(cleanUp)
-      const { graceMs, settleMs } = this.#timesOf(drain)
+      const { graceMs, longestMs = graceMs, settleMs } = this.#timesOf(drain)
       // The process may go on with work of its own: that of a handler of the signal, or of another registry.
-      lifecycle.keepCalls(graceMs)
+      lifecycle.keepCalls(longestMs)
       const ports = new Set(
         this.#registrations.list().map(({ instance }) => endpointOf(instance.address)?.port),
       )
@@ -99,9 +99,10 @@ export class StopRequests {
   }
 
   /** A call without `settleMs` shares that of the running drain, or else that of `startRegistry`. */
-  #timesOf({ graceMs, settleMs }: DrainOptions): DrainTimes {
+  #timesOf({ graceMs = this.#defaults.graceMs, settleMs }: DrainOptions): DrainTimes {
     return {
-      graceMs: graceMs ?? this.#defaults.graceMs ?? DRAIN_DEFAULTS.graceMs,
+      graceMs: graceMs ?? DRAIN_DEFAULTS.graceMs,
+      longestMs: graceMs ?? LONGEST_GRACE_MS,
       settleMs:
         settleMs ?? this.#lifecycle.drain.settleMs ?? this.#defaults.settleMs ?? DRAIN_DEFAULTS.settleMs,
     }

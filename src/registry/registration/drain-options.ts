@@ -1,9 +1,16 @@
 import { argumentError, checkOptions, MAX_TIMER_MS } from '../../base/validation.ts'
+import type { Instance } from '../api/types.ts'
 import { numberFault } from '../definition/validation.ts'
 
 /** How an instance, or a whole registry, ends without a lost call. */
 export interface DrainOptions {
-  /** Longest duration of the whole drain, ms. Only a shutdown counts time in which this process is blocked. Default 7,000. */
+  /**
+   * Longest duration of the whole drain, ms. Only a shutdown counts time in which this process is blocked.
+   *
+   * Without this option, a stop goes on for an HTTP request that has no response yet, to at most 25 s. The request counts until
+   * the longest `timeoutMs` of its service and its functions has passed since it arrived. After its response, the remaining
+   * work gets one more second. Streams, WebSockets, gRPC calls and `until` never extend a stop. Default 7,000.
+   */
   readonly graceMs?: number | undefined
   /**
    * Time for other nodes to learn of the drain, ms. Then `until` is called. If this process is blocked when the time
@@ -23,6 +30,15 @@ export interface DrainOptions {
  * A neighbour learns of a change within 25 ms, a busy one within about 100 ms; `settleMs` leaves room for slower nodes.
  */
 export const DRAIN_DEFAULTS = { graceMs: 7_000, settleMs: 1_000 } as const
+
+/** The limit for extending the default `graceMs`, ms. Kubernetes kills 30 s after its signal. */
+export const LONGEST_GRACE_MS = 25_000
+
+/** How long a call of these services may wait. A server cannot tell which function a caller means, so the longest counts. */
+export const longestTimeoutMs = (services: readonly { readonly instance: Instance }[]): number =>
+  services
+    .flatMap(({ instance }) => [instance, ...Object.values(instance.functions)])
+    .reduce((most, { timeoutMs }) => Math.max(most, timeoutMs), 0)
 
 export const DRAIN_FIELDS = ['graceMs', 'settleMs', 'until'] as const
 

@@ -1,10 +1,11 @@
 import { setMaxListeners } from 'node:events'
 import { outsideRequests } from '../../base/context.ts'
 import { callAsOwner } from '../../base/owned-callbacks.ts'
+import { GracePeriod } from '../../base/stop/grace-period.ts'
 import type { Lost, Participant } from '../../base/stop/participant.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
-import { sleep, waitAtMost } from '../../base/time/waits.ts'
+import { sleep } from '../../base/time/waits.ts'
 import { queueMicrotask } from '../../base/timers.ts'
 import { DRAIN_DEFAULTS, type DrainOptions } from './drain-options.ts'
 
@@ -12,6 +13,8 @@ type Until = NonNullable<DrainOptions['until']>
 
 export interface DrainTimes {
   readonly graceMs: number
+  /** Requests without a response may extend `graceMs` up to this time. Default: they may not. */
+  readonly longestMs?: number
   readonly settleMs: number
 }
 
@@ -37,7 +40,7 @@ export class Drain {
   readonly #participants = new Map<Participant, 'waiting' | 'finishing' | 'finished'>()
   readonly #untils = new Map<Until, Participant>()
   /** The times of each caller, and when its `graceMs` ends. */
-  readonly #limits = new Map<DrainTimes, number>()
+  readonly #limits = new Map<DrainTimes, Pick<GracePeriod, 'endsAt' | 'latestEnd'>>()
   /** A service has no server, so only an `until` can tell when its calls have ended. Otherwise the drain takes all of `graceMs`. */
   #hasUnseenCalls = false
   #hasUntilForCalls = false
@@ -67,7 +70,7 @@ export class Drain {
 
   /** When the first `graceMs` ends, by `clock.now()`. It is `Infinity` without a call of `limit`. */
   get deadline(): number {
-    return Math.min(...this.#limits.values())
+    return Math.min(...this.#limits.values().map(({ endsAt }) => endsAt))
   }
 
   get leftMs(): number {
@@ -126,11 +129,10 @@ export class Drain {
     if (this.#bound.signal.aborted) return () => undefined
     const dropped = new AbortController()
     const signal = AbortSignal.any([dropped.signal, this.#bound.signal])
-    const expire = (): void => this.#expire(times.graceMs)
+    const expire = (lastedMs: number): void => this.#expire(lastedMs)
+    const period = skipsStalls ? undefined : new GracePeriod(this.#clock, times, this.#awaitedMs, expire)
     const timers = [
-      skipsStalls
-        ? setDeadline(this.#clock, expire, times.graceMs)
-        : this.#clock.setTimer(expire, times.graceMs),
+      period ?? setDeadline(this.#clock, () => expire(times.graceMs), times.graceMs),
       this.#clock.setTimer(() => this.#callLast(), times.graceMs / 2),
     ]
     signal.addEventListener('abort', () => timers.forEach((timer) => timer.cancel()), { once: true })
@@ -138,7 +140,8 @@ export class Drain {
       () => this.#settled(),
       () => undefined,
     )
-    this.#limits.set(times, this.#clock.now() + times.graceMs)
+    const endsAt = this.#clock.now() + times.graceMs
+    this.#limits.set(times, period ?? { endsAt, latestEnd: endsAt })
     return () => {
       this.#limits.delete(times)
       dropped.abort()
@@ -174,14 +177,23 @@ export class Drain {
   }
 
   /** For after `end`: waits for the requests that are still open, within the deadline. Returns false if that time was too short. */
-  async untilAnswered(graceMs: number): Promise<boolean> {
+  async untilAnswered({ graceMs, longestMs = graceMs }: Omit<DrainTimes, 'settleMs'>): Promise<boolean> {
     const open = [...this.#participants.keys()].flatMap((each) => each.whenAnswered?.() ?? [])
     if (open.length === 0 || this.#hasExpired) return true
-    let areAnswered = false
-    const answered = Promise.all(open).then(() => (areAnswered = true))
-    await waitAtMost(this.#clock, Math.min(graceMs, this.leftMs), answered)
+    const latestEnd = Math.min(...this.#limits.values().map((each) => each.latestEnd))
+    const times = {
+      graceMs: Math.min(graceMs, this.leftMs),
+      longestMs: Math.min(longestMs, latestEnd - this.#clock.now()),
+    }
+    const late = Promise.withResolvers<boolean>()
+    const period = new GracePeriod(this.#clock, times, this.#awaitedMs, () => late.resolve(false))
+    const areAnswered = await Promise.race([Promise.all(open).then(() => true), late.promise])
+    period.cancel()
     return areAnswered
   }
+
+  readonly #awaitedMs = (): number =>
+    this.#participants.keys().reduce((most, each) => Math.max(most, each.awaitedMs?.() ?? 0), 0)
 
   #settled(): void {
     if (this.#phase !== 'settling') return

@@ -10,6 +10,7 @@ import { checkMonitor } from '../../tracker/arguments.ts'
 import { argumentError, checkOptions } from '../../base/validation.ts'
 import type { RegistryNode } from '../api/node.ts'
 import type { Drain } from './drain.ts'
+import { longestTimeoutMs } from './drain-options.ts'
 import { grpcParticipant, isGrpcServer, type GrpcServer } from './grpc-server.ts'
 import { RegistrationHandle } from './handle.ts'
 import type { RegistrationHost } from './host.ts'
@@ -74,6 +75,8 @@ export class Registrations {
   readonly #served = new Map<RegistrationHandle, () => void>()
   /** Their servers, until these close. A server of gRPC has no closer. */
   readonly #servers = new Map<Server | GrpcServer, ServerCloser | undefined>()
+  /** The registrations of each server. An ended one stays until the next comes, because its requests may still be open. */
+  readonly #servicesOf = new WeakMap<Server, readonly RegistrationHandle[]>()
   readonly #addresses: ServerAddresses
   readonly #ended = new AbortController()
   #ignored: readonly IgnoreProbeSpec[] = []
@@ -199,6 +202,8 @@ export class Registrations {
         monitor.close()
       }
       this.#served.set(registration, end)
+      const others = this.#servicesOf.get(server)?.filter(({ active }) => active) ?? []
+      this.#servicesOf.set(server, [...others, registration])
       return registration
     } catch (error) {
       monitor.close()
@@ -213,7 +218,12 @@ export class Registrations {
       this.#servers.delete(server)
       remove()
     }
-    const participant = isGrpcServer(server) ? grpcParticipant(server) : new ServerCloser(server, { onClose })
+    const participant = isGrpcServer(server)
+      ? grpcParticipant(server)
+      : new ServerCloser(server, {
+          onClose,
+          timeoutMs: () => longestTimeoutMs(this.#servicesOf.get(server) ?? []),
+        })
     this.#servers.set(server, participant instanceof ServerCloser ? participant : undefined)
     const remove = this.#parts.drain.add(participant)
   }

@@ -4,6 +4,8 @@ import { HANDLERS, isSignal, type Story, type Way } from './story.ts'
 const GOING_AWAY = '1001'
 /** How long after `graceMs` the function `after` begins at the latest. */
 const LEAVE_MS = 1_500
+/** After the response to a request that has extended the default `graceMs`, other work gets so long, ms. */
+const WIND_UP_MS = 1_000
 /** A stop that takes so much longer is clearly slower, ms. */
 const MARGIN_MS = 1_500
 const ANSWERED = ['request', 'own-server', 'download', 'http2', 'grpc', 'proxy']
@@ -35,9 +37,10 @@ export function brokenPromises(story: Story, outcome: Outcome): string[] {
     [undefined, 'ROLLCALL_CLOSED'].includes(valueOf('call after close: ')),
     'S1: a call worked after close()',
   )
-  if (story.work.includes('endless'))
-    check(outcome.stopMs < story.graceMs + LEAVE_MS + story.afterMs, 'S2: the stop missed its deadline')
-  else check(outcome.stopMs < story.graceMs, 'S2: the stop took all of graceMs')
+  const { graceMs = story.workMs + WIND_UP_MS } = story
+  if (story.work.includes('endless') || story.graceMs === undefined)
+    check(outcome.stopMs < graceMs + LEAVE_MS + story.afterMs, 'S2: the stop missed its deadline')
+  else check(outcome.stopMs < graceMs, 'S2: the stop took all of graceMs')
   if (isOrderly && story.work.includes('half-open'))
     check(results['half-open'] === 'GOAWAY', 'S2: an idle session of HTTP/2 got no GOAWAY')
 

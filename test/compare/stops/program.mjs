@@ -125,7 +125,7 @@ async function offer() {
     if (instance.name === 'Subject' && instance.state === 'draining')
       say(`late service: ${registry.register({ name: 'Late', version: '1.0.0' }).instance.state}`)
   })
-  await serve(registry, { name: 'Subject', version: '1.0.0' }, server).catch((error) => {
+  await serve(registry, { name: 'Subject', version: '1.0.0', timeoutMs: 15_000 }, server).catch((error) => {
     server.close()
     throw error
   })
@@ -149,7 +149,7 @@ async function offerHandlers() {
 async function offerHttp2() {
   const server = createHttp2Server((_, response) => void work('http2').then((result) => response.end(result)))
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  registry.register({ name: 'Http2', version: '1.0.0' }, { server })
+  registry.register({ name: 'Http2', version: '1.0.0', timeoutMs: 15_000 }, { server })
   return server.address().port
 }
 

@@ -10,6 +10,19 @@ const OWN = ['job', 'own-server', 'proxy', 'exit'] as const
 /** What would hold up a stop for ever: a handler that never ends, and an idle client of HTTP/2 that never closes its side. */
 const STUCK = ['endless', 'half-open'] as const
 
+/** What a story with a request that outlasts the default `graceMs` may have. Other work has no claim to the longer time. */
+const BESIDE_SLOW: readonly Work[] = [
+  'request',
+  'http2',
+  'kept',
+  'unused',
+  'stream',
+  'page',
+  'exit',
+  ...STUCK,
+]
+const SLOW_WORK_MS = 7_500
+
 export type Work = (typeof SERVED | typeof HANDLERS | typeof OWN | typeof STUCK)[number]
 
 /**
@@ -41,7 +54,8 @@ export interface Story {
   readonly exitsAfterShutdown: boolean
   readonly stops: readonly Stop[]
   readonly settleMs: number
-  readonly graceMs: number
+  /** Undefined: the default, which a request without a response extends. */
+  readonly graceMs: number | undefined
   /** How long the work goes on after the first stop. */
   readonly workMs: number
   readonly afterMs: number
@@ -86,5 +100,14 @@ export function drawStory(seed: number): Story {
     afterMs: ms(400),
   }
   const stuck = at === 'ready' && offers ? STUCK.filter(() => random.chance(0.15)) : []
-  return { ...story, work: [...story.work, ...stuck] }
+  const work = [...story.work, ...stuck]
+  const isSlow = (work.includes('request') || work.includes('http2')) && random.chance(0.25)
+  return isSlow
+    ? {
+        ...story,
+        work: work.filter((each) => BESIDE_SLOW.includes(each)),
+        graceMs: undefined,
+        workMs: SLOW_WORK_MS,
+      }
+    : { ...story, work }
 }

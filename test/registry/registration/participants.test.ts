@@ -71,7 +71,7 @@ test('the deadline cuts each unfinished participant once, and reports only those
   await clock.advance(60_000)
   expect(events.slice(2)).toEqual(['cut slow at 10000', 'over at 10000'])
   expect(drainCut.mock.calls).toEqual([[10_000, [{ requests: 1 }]]])
-  expect(await drain.untilAnswered(10_000)).toBe(true)
+  expect(await drain.untilAnswered({ graceMs: 10_000 })).toBe(true)
 })
 
 test.each([
@@ -112,7 +112,7 @@ test.each([
   add('server', 0, { whenAnswered: () => sleep(requestMs) })
   add('proxy', 0, { isLast: true })
   drain.end()
-  void drain.untilAnswered(5_000).then((areAnswered) => note(String(areAnswered)))
+  void drain.untilAnswered({ graceMs: 5_000 }).then((areAnswered) => note(String(areAnswered)))
   await clock.advance(60_000)
   expect(events).toEqual(['over at 0', result])
 })
@@ -123,7 +123,7 @@ test('after an end in a drain, a request is awaited only until the deadline', as
   begin()
   await clock.advance(500)
   drain.end()
-  void drain.untilAnswered(30_000).then((areAnswered) => note(String(areAnswered)))
+  void drain.untilAnswered({ graceMs: 30_000 }).then((areAnswered) => note(String(areAnswered)))
   await clock.advance(60_000)
   expect(events).toEqual(['over at 500', 'false at 10000'])
 })
