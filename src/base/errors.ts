@@ -67,7 +67,7 @@ export const ERROR_CODES = {
   ROLLCALL_CALL_TIMEOUT: 'A call has reached its deadline, or its last attempt got no response in time.',
   ROLLCALL_CALL_FAILED: 'The last attempt of a call got no connection, or its connection broke.',
   ROLLCALL_FETCH_UNSUPPORTED:
-    'The option fetch ignores the option dispatcher, or the global fetch leads back to a client without that option.',
+    'The option fetch ignores the option dispatcher, or the global fetch or dispatcher leads back to rollcall in a loop.',
   ROLLCALL_PROXY_NO_ROUTE: 'Proxy: no route has this host and path.',
   ROLLCALL_PROXY_REQUEST: 'Proxy: the request is invalid, too long or too slow.',
   ROLLCALL_DOCKER_ENGINE:

@@ -1,5 +1,4 @@
 import { Readable } from 'node:stream'
-import type { Dispatcher } from 'undici'
 import { RollcallError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Registry } from '../../registry/registry.ts'
@@ -7,7 +6,6 @@ import type { ServiceRef } from '../../registry/api/types.ts'
 import { nameOf } from '../../registry/lookup/query.ts'
 import { GenerationCache } from '../../registry/versions/generation-cache.ts'
 import { Call, type CallContext, type CallRequest } from './call.ts'
-import { agentForHosts } from './env-proxy.ts'
 import {
   Exchange,
   isIterator,
@@ -55,7 +53,6 @@ export class Caller {
   readonly #tracers = tracers()
   /** The calls inside `admit`. */
   #admitted = 0
-  #agent: Dispatcher | undefined
   /** The global `fetch` and the number of pauses when the connections were opened. */
   #fetch: unknown = globalThis.fetch
   #pauses = 0
@@ -145,12 +142,6 @@ export class Caller {
     return exchange
   }
 
-  /** Sends a request to a host that is not a service. It uses no global dispatcher, because that may be this one. */
-  sendToHost(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
-    this.#renewConnections()
-    return (this.#agent ??= agentForHosts()).dispatch(request, handler)
-  }
-
   /**
    * Drops all open connections in two cases. If the global `fetch` was replaced, a test may have installed a mock that
    * also intercepts sockets, but only new ones. And if this process was paused, a server may have closed a connection,
@@ -163,8 +154,6 @@ export class Caller {
     this.#pauses = pauses
     this.#fetch = fetch
     this.#parts.pools.close()
-    this.#agent?.close(() => undefined)
-    this.#agent = undefined
   }
 
   /** Refuses new calls, waits for the others, and closes all connections. Idempotent. */
@@ -173,11 +162,7 @@ export class Caller {
       this.#onIdle = resolve
       this.#checkIdle()
       this.#context.oneService?.close()
-    }).then(async () => {
-      this.#parts.pools.close()
-      // It rejects after `destroy`.
-      await this.#agent?.close().catch(() => undefined)
-    })
+    }).then(this.#parts.pools.close)
     return this.#closing
   }
 
@@ -185,7 +170,6 @@ export class Caller {
   destroy(reason: Error = new RollcallError('ROLLCALL_CLOSED', 'The caller was destroyed')): Promise<void> {
     const closing = this.close()
     for (const exchange of this.#running.keys()) exchange.abort(reason)
-    void this.#agent?.destroy(reason)
     return closing
   }
 

@@ -6,15 +6,20 @@ import { Caller } from './caller.ts'
 import { modernHandler } from './legacy-handler.ts'
 import { DEFAULT_DOMAIN, planOf, REQUEST_FIELDS, resolveFetchOptions } from './options.ts'
 import type { CallPlan, FetchOptions, RequestOptions } from './options.ts'
+import { OtherHosts } from './other-hosts.ts'
 import { globalFetch } from './other-urls.ts'
 import { Route, withOneLength, type ClientParts } from './route.ts'
 import { undici } from './undici-api.ts'
 
 /**
  * Creates an undici dispatcher that calls services. `http://billing.rollcall/invoices/7` goes to an instance of `Billing`.
- * Other URLs work as usual. Use it with `undici.request`, `fetch` or `setGlobalDispatcher`.
+ * Use it with `undici.request`, `fetch` or `setGlobalDispatcher`.
  *
- * A failed call gives a `CallError`. Throws as `registry.lookup` for invalid options.
+ * Other URLs go to the global dispatcher of that moment, so they take the same proxy as with `fetch`. If the global one leads back to
+ * this one, they go to the dispatcher that was global when this one was created. To add interceptors to the global one, use
+ * `compose`. Any other wrapper, such as a `RetryAgent`, sees the first request to each origin twice, and must pass on all options.
+ *
+ * A failed call gives a `CallError`. A request of `fetch` is retried only if its body has at most 1 MiB. Throws as `registry.lookup` for invalid options.
  *
  * The global `fetch` wraps every error in a `TypeError`, whose `cause` is the `CallError`. A host name has no upper case, so
  * a call fails if two services differ only in case. Under a wrapper of `fetch` that merges or caches requests, as in
@@ -30,6 +35,7 @@ export function dispatcher(registry: Registry, options: FetchOptions = {}): Serv
   return new ServiceDispatcher(
     { registry, clock: caller.clock, caller, domain, isBound: false, fetchOther: globalFetch },
     resolved.plan,
+    new OtherHosts(),
   )
 }
 
@@ -40,10 +46,12 @@ export class ServiceDispatcher extends Base {
   // Not `#private`: `compose` of undici wraps a dispatcher in a proxy.
   private readonly parts: ClientParts
   private readonly route: Route
+  private readonly otherHosts: OtherHosts
 
   /** @internal Use `dispatcher`. */
-  constructor(parts: ClientParts, plan: CallPlan) {
+  constructor(parts: ClientParts, plan: CallPlan, otherHosts: OtherHosts) {
     super()
+    this.otherHosts = otherHosts
     this.parts = parts
     this.route = new Route(parts, plan)
   }
@@ -54,7 +62,7 @@ export class ServiceDispatcher extends Base {
    */
   with(options: RequestOptions): ServiceDispatcher {
     checkOptions(options, REQUEST_FIELDS)
-    return new ServiceDispatcher(this.parts, planOf(options, this.route.plan))
+    return new ServiceDispatcher(this.parts, planOf(options, this.route.plan), this.otherHosts)
   }
 
   override dispatch(options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
@@ -63,10 +71,10 @@ export class ServiceDispatcher extends Base {
       'dispatcher' in options ? ({ ...options, dispatcher: undefined } as never) : options,
     )
     const modern = modernHandler(handler)
-    return this.route.send(request, modern) !== undefined || this.parts.caller.sendToHost(request, modern)
+    return this.route.send(request, modern) !== undefined || this.otherHosts.dispatch(request, modern)
   }
 
-  /** Refuses new calls, waits for the running ones, and closes the connections to all instances. */
+  /** Refuses new calls, waits for the running ones, and closes the connections to all instances. Requests to other hosts go on. */
   override close(): Promise<void>
   override close(callback: () => void): void
   override close(callback?: () => void): Promise<void> {
