@@ -22,6 +22,8 @@ export interface AttemptOwner extends Controller {
   /** The response is complete, or the connection was upgraded with this status. */
   completed(upgradeStatus?: number): void
   failed(why: 'unreachable' | 'reset', error: Error): void
+  /** Ends the call, because no further attempt could help. */
+  fail(error: Error): void
   /** The instance has ended the request, and has sent no byte of a response. */
   closed(how: Close, error: Error): void
   /** Returns the `Location` that the caller gets for this one. */
@@ -66,6 +68,11 @@ export class AttemptHandler implements Handler {
     return this.controller !== undefined
   }
 
+  /** Whether HTTP/2 has refused it. undici may then try to send it again, and report only that it cannot connect. */
+  get isRefused(): boolean {
+    return this.#status === undefined && this.#http2?.isRefused === true
+  }
+
   cancel(reason: Error): void {
     this.#owner = undefined
     this.#cancelled = reason
@@ -76,6 +83,9 @@ export class AttemptHandler implements Handler {
   onRequestStart(controller: Controller): void {
     this.controller = controller
     if (this.#cancelled !== undefined) controller.abort(this.#cancelled)
+    // undici also sends a request again if a GOAWAY only has the code of a refusal.
+    else if (this.#http2?.hasStream === true && !this.isRefused)
+      controller.abort(new Error('the server has ended the connection, and may have processed the request'))
     else this.#http2 = this.#followHttp2?.()
   }
 
@@ -143,7 +153,7 @@ export class AttemptHandler implements Handler {
     }
     this.#finish((owner) => {
       const close = this.#status === undefined ? this.#closeOf(error) : undefined
-      if (REQUEST_FAULTS.includes(error.code)) owner.abort(error)
+      if (REQUEST_FAULTS.includes(error.code)) owner.fail(error)
       else if (!this.isSent) owner.failed('unreachable', error)
       else if (close !== undefined) owner.closed(close, error)
       else owner.failed('reset', error)
@@ -151,6 +161,7 @@ export class AttemptHandler implements Handler {
   }
 
   #closeOf(error: Error): Close | undefined {
+    if (this.isRefused) return 'refused'
     return this.#http2?.leaveIfFull() === true ? 'abrupt' : closeOf(error)
   }
 

@@ -137,7 +137,7 @@ export class Caller {
     const exchange = new Exchange(call, this.#parts, request, handler)
     this.#running.set(exchange, onEnd)
     // A caller that uses `admit` uses it for all its calls.
-    if (this.#admitted === 0 && this.#isClosed) exchange.abort(closedError())
+    if (this.#admitted === 0 && this.#isClosed) exchange.fail(closedError())
     else exchange.start(isIdempotent, replayedBytes)
     return exchange
   }

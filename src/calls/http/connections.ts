@@ -25,11 +25,7 @@ export type Close = 'idle' | 'abrupt' | 'refused'
 const closes = new WeakMap<Error, Close>()
 
 /** Undefined for any other error. */
-export function closeOf(error: NodeJS.ErrnoException): Close | undefined {
-  // At GOAWAY, undici fails only the requests that were not accepted.
-  const isRefused = /(?:NGHTTP2_REFUSED_STREAM|"GOAWAY" frame received with code 0)$/.test(error.message)
-  return isRefused ? 'refused' : closes.get(error)
-}
+export const closeOf = (error: Error): Close | undefined => closes.get(error)
 
 /** Connections to one instance. */
 export interface Connections {

@@ -1,6 +1,6 @@
 import type { Dispatcher } from 'undici'
 import { currentContext, outside, type Context } from '../../base/context.ts'
-import { toError } from '../../base/errors.ts'
+import { RollcallError, toError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
 import { inBackground } from '../../base/time/system.ts'
@@ -9,6 +9,7 @@ import type { LookupHit } from '../../registry/api/lookups.ts'
 import type { Instance } from '../../registry/api/types.ts'
 import type { Registry } from '../../registry/registry.ts'
 import { AttemptHandler, type AttemptOwner, type Headers } from './attempt-handler.ts'
+import { CallError } from './attempts.ts'
 import type { Call } from './call.ts'
 import type { Close } from './connections.ts'
 import { pathAtInstance, serviceLocation, type Destination } from './links.ts'
@@ -55,8 +56,10 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
   rawHeaders: NonNullable<Controller['rawHeaders']> | null = null
   rawTrailers: NonNullable<Controller['rawTrailers']> | null = null
   reason: Error | null = null
-  /** With which the call has failed. */
+  /** With which the call has ended. */
   error: Error | undefined
+  /** The same, unless the program has aborted the call. */
+  failure: Error | undefined
   /** Of the response that the caller has got. */
   status: number | undefined
   #context: Context | WeakRef<Context> = currentContext()
@@ -92,7 +95,7 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
     this.#handler.onRequestStart?.(this, undefined)
     const { body } = this.#request
     if (isStream(body) && replayedBytes !== undefined) {
-      this.#beginInMemory(body, replayedBytes).catch((error: unknown) => this.abort(toError(error)))
+      this.#beginInMemory(body, replayedBytes).catch((error: unknown) => this.fail(toError(error)))
       return
     }
     if (isStream(body)) this.#upload = new Upload(body, this)
@@ -146,8 +149,17 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
   }
 
   abort(reason: Error = new DOMException('The call was aborted', 'AbortError')): void {
+    this.#cancel(reason, isFailure(reason) ? reason : undefined)
+  }
+
+  fail(error: Error): void {
+    this.#cancel(error, error)
+  }
+
+  #cancel(reason: Error, failure: Error | undefined): void {
     if (this.#isOver) return
     this.reason = reason
+    this.failure = failure
     this.context.runInAsyncScope(() => {
       this.#attempt?.cancel(reason)
       this.#end(reason)
@@ -164,7 +176,7 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
       left -= bytes.length
       // A body that is longer than its `Content-Length` aborts the call. A `throw` would first leave the loop, and with
       // a stream of `fetch` that can wait for ever.
-      if (left < 0) this.abort(new (undici().errors.RequestContentLengthMismatchError)())
+      if (left < 0) this.fail(new (undici().errors.RequestContentLengthMismatchError)())
       if (this.#isOver) return
       chunks.push(bytes)
     }
@@ -195,10 +207,10 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
         this.#send((this.#instance = hit.service), use)
       } else if (slots !== undefined) {
         const wake = (free: LookupHit | undefined): void => this.#beginLater(free && { wish, free })
-        this.#timer = call.queue(slots, wish, wake, (error) => this.abort(error))
+        this.#timer = call.queue(slots, wish, wake, (error) => this.fail(error))
       }
     } catch (error) {
-      this.abort(toError(error))
+      this.fail(toError(error))
     }
   }
 
@@ -249,7 +261,7 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
     } else if (attempt !== undefined && this.#parts.clock.now() < call.dueAt) {
       // The timer was for connecting, and the attempt itself still has time. It goes on if it has a connection by now,
       // or if there is no other instance to try.
-      if (attempt.isSent || !call.failOver(true)) {
+      if (this.#isSent || !call.failOver(true)) {
         this.#timeOutAt(call.dueAt)
         return
       }
@@ -296,7 +308,7 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
    * refused, unless another instance can take it. That also works for a stream of which at most 64 KiB were sent.
    */
   closed(how: Close, error: Error): void {
-    const canRestart = this.#upload?.canRestart ?? !isIterator(this.#request.body)
+    const canRestart = this.#canRestart
     const isUnsent = how === 'refused' && canRestart
     if (isUnsent && (this.#isResent || this.#call.failOver(false))) this.failed('unreachable', error, false)
     else if (
@@ -316,19 +328,25 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
     }
   }
 
+  get #canRestart(): boolean {
+    return this.#upload?.canRestart ?? !isIterator(this.#request.body)
+  }
+
+  /** A refused request counts as unsent, if its body can be sent again. */
+  get #isSent(): boolean {
+    return this.#attempt?.isSent === true && !(this.#attempt.isRefused && this.#canRestart)
+  }
+
   completed(upgradeStatus?: number): void {
     if (upgradeStatus !== undefined) this.#call.answered((this.status = upgradeStatus), undefined)
     this.#end()
   }
 
-  failed(
-    why: 'unreachable' | 'reset' | 'timeout',
-    error?: Error,
-    isSent = this.#attempt?.isSent === true,
-  ): void {
+  failed(why: 'unreachable' | 'reset' | 'timeout', error?: Error, isSent = this.#isSent): void {
     const next = this.#call.failed(why, isSent, error)
     if (typeof next === 'number') this.#retry(next)
     else {
+      this.failure = next
       this.#end(next)
       this.#handler.onResponseError?.(this, next)
     }
@@ -353,6 +371,13 @@ export class Exchange implements AttemptOwner, UploadOwner, CallResult {
     this.#parts.onEnd(this)
   }
 }
+
+/**
+ * Whether the reason of an abort is a time-out, or an error of rollcall's own, as from the proxy. A program can abort with any
+ * value, also with the error of another call.
+ */
+const isFailure = (reason: Error | null): boolean =>
+  reason?.name === 'TimeoutError' || (reason instanceof RollcallError && !(reason instanceof CallError))
 
 /** A generator can be read only once. */
 export const isIterator = (body: unknown): boolean =>

@@ -1,9 +1,11 @@
 import { argumentError } from '../../base/validation.ts'
 import { isDefinition, refuseLookalike } from '../../registry/definition/definition.ts'
+import { nameOf } from '../../registry/lookup/query.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { ServiceDefinition, ServiceRef } from '../../registry/api/types.ts'
 import { toError } from '../../base/errors.ts'
 import { Caller } from './caller.ts'
+import { FailureTracer } from './failure-tracer.ts'
 import { OneService, type OneServiceOptions } from './one-service.ts'
 import {
   planOf,
@@ -19,6 +21,7 @@ import { initOf, isRequest, urlOf } from './request-fields.ts'
 import { Route, type ClientParts } from './route.ts'
 import { ServiceOrigins } from './service-origins.ts'
 import { fetchOfUndici, throughFetch } from './through-fetch.ts'
+import { tracers } from './tracing.ts'
 
 /** The options of `fetch`, and those of a call. */
 export interface ServiceRequestInit<Service = string>
@@ -101,6 +104,7 @@ export function createServiceFetch(
     fetchOther,
   }
   const origins = new ServiceOrigins()
+  const allTracers = tracers()
 
   /** Starts the deadline. */
   function planFor(given: ServiceRequestInit | undefined): CallPlan {
@@ -108,20 +112,49 @@ export function createServiceFetch(
     return own.deadlineMs === undefined ? own : { ...own, deadlineAt: parts.clock.now() + own.deadlineMs }
   }
 
-  /** @param input - the first argument of the caller. If it is a `Request`, `url` replaces its URL. */
+  /**
+   * @param origin - stands for the service, whatever its host name is
+   * @param input - the first argument of the caller. If it is a `Request`, `url` replaces its URL.
+   */
   function call(
-    route: Route,
+    service: ServiceRef,
+    origin: string | undefined,
     url: URL,
     given: ServiceRequestInit | undefined,
     input?: unknown,
   ): Promise<Response> {
+    const request = isRequest(given) ? given : isRequest(input) ? input : undefined
+    const trace = allTracers.get(registry)
+    const failures =
+      trace &&
+      new FailureTracer(trace, nameOf(service), {
+        method: given?.method ?? request?.method,
+        signal: given?.signal ?? request?.signal,
+      })
+    const begin = (): Promise<Response> =>
+      send(new Route(parts, planFor(given), service, origin, failures), url, given, request)
+    return failures === undefined ? begin() : failures.watch(begin)
+  }
+
+  function send(
+    route: Route,
+    url: URL,
+    given: ServiceRequestInit | undefined,
+    request: Request | undefined,
+  ): Promise<Response> {
     refuseVersion(given)
-    const send = (init: RequestInit): Promise<Response> =>
+    const sendWith = (init: RequestInit): Promise<Response> =>
       sender === undefined && isUsual(init)
         ? ownFetch(route, url, init)
-        : throughFetch(sender ?? fetchOfUndici, route, url, init)
-    const request = isRequest(given) ? given : isRequest(input) ? input : undefined
-    return caller.admit(() => (request === undefined ? send(given ?? {}) : initOf(request, given).then(send)))
+        : throughFetch(
+            sender ?? ((...args) => fetchOfUndici(...args, route.failures?.report)),
+            route,
+            url,
+            init,
+          )
+    return caller.admit(() =>
+      request === undefined ? sendWith(given ?? {}) : initOf(request, given).then(sendWith),
+    )
   }
 
   function callService(
@@ -131,7 +164,7 @@ export function createServiceFetch(
   ): Promise<Response> {
     const origin = origins.originOf(service)
     origins.remember(origin, service)
-    return call(new Route(parts, planFor(given), service, origin), new URL(origin + path), given, input)
+    return call(service, origin, new URL(origin + path), given, input)
   }
 
   function callUrl(input: Request, given: ServiceRequestInit | undefined): Promise<Response> {
@@ -139,9 +172,9 @@ export function createServiceFetch(
     const target = parseServiceUrl(text) ?? returnedTargetOf(text)
     if (target !== undefined) return callService(target, given, input)
     const url = domain !== undefined && URL.canParse(text) ? new URL(text) : undefined
-    if (url === undefined || new Route(parts, plan).serviceAt(url.origin) === undefined)
-      return fetchOther(input, given)
-    return call(new Route(parts, planFor(given)), url, given, input)
+    const service = url && new Route(parts, plan).serviceAt(url.origin)
+    if (url === undefined || service === undefined) return fetchOther(input, given)
+    return call(service, undefined, url, given, input)
   }
 
   /** The service of a URL that has the origin of an earlier response. */

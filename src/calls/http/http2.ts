@@ -9,7 +9,11 @@ import { queueMicrotask } from '../../base/timers.ts'
 /** Node publishes each new stream here, while undici is still sending the request. */
 const CREATED = 'http2.client.stream.created'
 
-/** The error code ENHANCE_YOUR_CALM (RFC 9113, section 7). */
+/** The type of a frame (RFC 9113, section 6.2). */
+const HEADERS = 1
+/** An error code (RFC 9113, section 7). */
+const REFUSED_STREAM = 7
+/** The error code ENHANCE_YOUR_CALM. */
 const TOO_MUCH_LOAD = 11
 
 /** The time that a server has to answer a ping, ms. */
@@ -18,12 +22,32 @@ const PING_MS = 1_000
 /** Connections with an unanswered ping. */
 const pinged = new WeakSet<Http2Session>()
 
+/** What the latest GOAWAY of a connection has said. Empty until one comes. */
+interface GoAway {
+  code?: number
+  /** The server has processed no stream with a higher id, and will not. */
+  lastStreamId?: number
+}
+
+const goAways = new WeakMap<Http2Session, GoAway>()
+
+function followGoAway(session: Http2Session): GoAway {
+  const latest: GoAway = {}
+  // In front, because the listener of undici fails requests.
+  session.prependListener('goaway', (code: number, lastStreamId: number) => {
+    Object.assign(latest, { code, lastStreamId })
+  })
+  return latest
+}
+
 /** One request over HTTP/2. Create it in `onRequestStart`. */
 export class Http2Request {
   /** Whether the server has reset the stream before the end of the response. undici takes that for the end. */
   isCut = false
   readonly #replace: () => void
   #stream: ClientHttp2Stream | undefined
+  #goAway: GoAway | undefined
+  #areHeadersUnsent = false
 
   /** @param replace - gives later requests new connections */
   constructor(replace: () => void) {
@@ -34,6 +58,22 @@ export class Http2Request {
     }
     subscribe(CREATED, onCreated)
     queueMicrotask(() => unsubscribe(CREATED, onCreated))
+  }
+
+  /** Whether undici has opened a stream for it. */
+  get hasStream(): boolean {
+    return this.#stream !== undefined
+  }
+
+  /** Whether it is certain that the server has not processed the request (RFC 9113, section 8.7). */
+  get isRefused(): boolean {
+    if (this.#stream === undefined) return false
+    // A stream without an id has not been sent.
+    const { id = Infinity, rstCode } = this.#stream
+    const { code, lastStreamId } = this.#goAway ?? {}
+    if (lastStreamId !== undefined && (id > lastStreamId || this.#areHeadersUnsent)) return true
+    // Node copies the code of a GOAWAY to all open streams, also to those that the server has accepted.
+    return rstCode === REFUSED_STREAM && code !== REFUSED_STREAM
   }
 
   /**
@@ -69,6 +109,11 @@ export class Http2Request {
    */
   #watch(stream: ClientHttp2Stream): void {
     this.#stream = stream
+    this.#goAway = stream.session && goAways.getOrInsertComputed(stream.session, followGoAway)
+    // After any GOAWAY, Node sends no headers that were still in its queue.
+    stream.prependListener('frameError', (type: number) => {
+      this.#areHeadersUnsent ||= type === HEADERS
+    })
     // `read` emits `data`, to which undici listens.
     const passOn = (): void => {
       while (stream.read() !== null);

@@ -108,7 +108,7 @@ async function ask(
       const isRefused = hasBody && codingsIn(head.headers['content-encoding']).length > MAX_CODINGS
       if (!hasBody || isRefused) incoming.discard()
       if (isRefused) throw networkError('too many content-encodings in response')
-      const stream = hasBody ? bodyOf(incoming, head) : null
+      const stream = hasBody ? bodyOf(incoming, head, route.failures?.report) : null
       if (stream !== null) exchange.tieContextTo(stream)
       return responseOf(stream, Object.entries(head.headers), facts)
     },
@@ -149,6 +149,10 @@ async function askHost(
     head: { status, statusText, headers: Object.fromEntries(headers) },
     discard: () => void body?.cancel().catch(() => undefined),
     toResponse: (facts) =>
-      responseOf(body && bodyFrom(body.pipeThrough(ahead, { signal: ofBody.signal })), headers, facts),
+      responseOf(
+        body && bodyFrom(body.pipeThrough(ahead, { signal: ofBody.signal }), route.failures?.report),
+        headers,
+        facts,
+      ),
   }
 }

@@ -75,9 +75,12 @@ const abandoned = new FinalizationRegistry<WeakRef<Source>>((source) => {
   Promise.resolve(source.deref()?.cancel()).catch(() => undefined)
 })
 
+/** Is told of a failure of a body that its call may not notice. */
+export type OnFailure = ((reason: unknown) => void) | undefined
+
 /** The decoded body. Between two reads, nothing here keeps the stream alive. */
-export function bodyOf(incoming: Incoming, { headers }: Head): ReadableStream {
-  const decoded = decode(incoming, headers['content-encoding'])
+export function bodyOf(incoming: Incoming, { headers }: Head, onFailure: OnFailure): ReadableStream {
+  const decoded = decode(incoming, headers['content-encoding'], onFailure)
   return new ReadableStream({
     type: 'bytes',
     start(controller) {
@@ -99,8 +102,9 @@ function close(controller: ReadableByteStreamController): void {
 }
 
 /** Takes over the body of another response. That stream is cancelled when nobody can read the returned one any longer. */
-export function bodyFrom(stream: ReadableStream<unknown>): ReadableStream {
+export function bodyFrom(stream: ReadableStream<unknown>, onFailure: OnFailure): ReadableStream {
   const reader = stream.getReader()
+  if (onFailure !== undefined) reader.closed.catch(onFailure)
   return new ReadableStream(
     {
       start: (controller) => void reader.closed.catch(follow(reader, controller)),
@@ -148,7 +152,11 @@ export const codingsIn = (header: Head['headers'][string]): string[] =>
   header === undefined ? [] : String(header).toLowerCase().split(',')
 
 /** Undefined if there is no coding, or an unknown one. */
-function decode(incoming: Incoming, header: Head['headers'][string]): Bytes | undefined {
+function decode(
+  incoming: Incoming,
+  header: Head['headers'][string],
+  onFailure: OnFailure,
+): Bytes | undefined {
   const decoders = codingsIn(header).map((coding) => DECODERS.get(coding.trim()))
   if (decoders.length === 0 || !decoders.every((each) => each !== undefined)) return undefined
   async function* raw(): Bytes {
@@ -165,6 +173,7 @@ function decode(incoming: Incoming, header: Head['headers'][string]): Bytes | un
       const isOfDecoder = typeof Reflect.get(Object(cause) as object, 'errno') === 'number'
       const reason = isOfDecoder ? new TypeError('terminated', { cause }) : cause
       incoming.cancel(reason)
+      if (isOfDecoder) onFailure?.(reason)
       throw reason
     }
   }

@@ -7,6 +7,7 @@ import type { Registry } from '../../registry/registry.ts'
 import { CallError } from './attempts.ts'
 import type { Caller } from './caller.ts'
 import type { CallHandler, Exchange, HttpRequest } from './exchange.ts'
+import type { FailureTracer } from './failure-tracer.ts'
 import { HostNames } from './host-names.ts'
 import type { CallPlan } from './options.ts'
 
@@ -27,10 +28,19 @@ export class Route {
   readonly #parts: ClientParts
   readonly plan: CallPlan
   readonly service: ServiceRef | undefined
+  /** Defined for the route of one call of a `fetch`, if calls are traced. */
+  readonly failures: FailureTracer | undefined
   readonly #origin: string | undefined
 
   /** @param origin - stands for this service, whatever its host name is */
-  constructor(parts: ClientParts, plan: CallPlan, service?: ServiceRef, origin?: string) {
+  constructor(
+    parts: ClientParts,
+    plan: CallPlan,
+    service?: ServiceRef,
+    origin?: string,
+    failures?: FailureTracer,
+  ) {
+    this.failures = failures
     this.#parts = parts
     this.plan = plan
     this.service = service
@@ -57,8 +67,10 @@ export class Route {
     const find = (): ServiceRef | undefined =>
       this.serviceAt(typeof origin === 'string' ? origin : origin.origin)
     const service = find()
-    if (service !== undefined) return this.#parts.caller.send(service, this.plan, request, handler, find)
-    if (!this.#parts.isBound) return undefined
+    const exchange =
+      service === undefined ? undefined : this.#parts.caller.send(service, this.plan, request, handler, find)
+    if (this.failures !== undefined) this.failures.last = exchange
+    if (exchange !== undefined || !this.#parts.isBound) return exchange
     const problem = `was redirected to ${printValue(String(origin))}, but a client sends only to its service. With redirect: 'manual', it returns the redirect`
     throw new CallError('ROLLCALL_CALL_FAILED', nameOf(this.service ?? ''), problem, [])
   }

@@ -8,7 +8,7 @@ import { lateError } from './attempts.ts'
 import type { Exchange } from './exchange.ts'
 import { modernHandler } from './legacy-handler.ts'
 import { outgoingOf } from './outgoing.ts'
-import { bodyFrom, responseOf } from './response.ts'
+import { bodyFrom, responseOf, type OnFailure } from './response.ts'
 import { withOneLength, type Route } from './route.ts'
 import { onAbort } from './signals.ts'
 import { undici } from './undici-api.ts'
@@ -21,7 +21,7 @@ const LATER_MS = 50
 
 /** Gives a call to a `fetch`, with a dispatcher that leads to the service. It also ends a call that waits in that function. */
 export async function throughFetch(
-  fetch: typeof fetchOfUndici,
+  fetch: (url: string, init: RequestInit) => Promise<Response>,
   route: Route,
   url: URL,
   init: RequestInit,
@@ -66,7 +66,11 @@ function explained(error: unknown, { hostname }: URL, last: Exchange | undefined
 }
 
 /** The `fetch` of undici, with the classes of the platform. It takes no other `FormData`, and a server takes no other `Response`. */
-export async function fetchOfUndici(url: string, init: RequestInit): Promise<Response> {
+export async function fetchOfUndici(
+  url: string,
+  init: RequestInit,
+  onBodyFailure: OnFailure,
+): Promise<Response> {
   const form = hasTag(init.body, 'FormData') ? await outgoingOf(init) : undefined
   const headers = new Headers(form?.headers ?? init.headers)
   if (!headers.has('user-agent')) headers.set('user-agent', 'node')
@@ -76,5 +80,9 @@ export async function fetchOfUndici(url: string, init: RequestInit): Promise<Res
     body: form?.body ?? init.body,
   } as never)
   // undici cancels a body that is not locked when its own response is garbage-collected.
-  return responseOf(answer.body && bodyFrom(answer.body as ReadableStream), answer.headers, answer)
+  return responseOf(
+    answer.body && bodyFrom(answer.body as ReadableStream, onBodyFailure),
+    answer.headers,
+    answer,
+  )
 }

@@ -7,7 +7,8 @@ export interface CallResult {
   readonly instance: Instance | undefined
   /** Undefined if the caller got no response. */
   readonly status: number | undefined
-  readonly error: Error | undefined
+  /** Undefined if the call has succeeded, or the program has aborted it. */
+  readonly failure: Error | undefined
 }
 
 /** Runs `start` in the context of a new span, which the attempts inherit. The call reports its end to the function that it gets. */

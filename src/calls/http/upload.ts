@@ -6,7 +6,7 @@ import { isBlob, isBytes } from '../../base/realms.ts'
 export interface UploadOwner {
   /** From now on, the call waits for the source of the body, or for the instance. */
   waitsFor(side: 'source' | 'instance'): void
-  abort(reason: Error): void
+  fail(error: Error): void
 }
 
 type Chunk = Promise<IteratorResult<unknown>>
@@ -52,9 +52,9 @@ export class LongBody extends Blob {
         }
       }
     } catch (error) {
-      // A blob may stand for a file, and reading that can fail. The call is then aborted, so that the error does not
+      // A blob may stand for a file, and reading that can fail. The call then ends here, so that the error does not
       // count against the instance.
-      this.#owner.abort(toError(error))
+      this.#owner.fail(toError(error))
       throw error
     }
   }
@@ -111,7 +111,7 @@ export class Upload {
         }
       }
     } catch (error) {
-      this.#owner.abort(toError(error))
+      this.#owner.fail(toError(error))
       throw error
     } finally {
       if (turn === this.#turn) {

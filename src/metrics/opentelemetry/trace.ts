@@ -1,6 +1,5 @@
 import { context, SpanStatusCode, trace, type Span, type Tracer } from '@opentelemetry/api'
 import { checkRegistry } from '../../base/checks.ts'
-import { RollcallError } from '../../base/errors.ts'
 import { subscription, type Subscription } from '../../base/subscription.ts'
 import { argumentError, checkOptions, hasMethods } from '../../base/validation.ts'
 import { LIBRARY_VERSION } from '../../base/version.ts'
@@ -11,10 +10,14 @@ import type { Registry } from '../../registry/registry.ts'
  * Gives each HTTP call of the registry's clients, dispatchers and proxies one span, which has the name of the service. The
  * spans of its attempts, from OpenTelemetry's instrumentation of undici, are its children. A redirect is a further call.
  *
- * The span ends with the body of the response. It has the status `ERROR` if the call fails, also for lack of an instance, or
+ * The span ends with the body of the response. It has the status `ERROR` if the call fails for any reason, or
  * gets a status from 500 on. An abort by the program is no error, unless its reason is a `TimeoutError`. The attributes are `service.peer.name`,
  * `http.request.method`, `http.response.status_code`, `error.type`, and `rollcall.instance.version` and `rollcall.node.name` of the
  * last attempt.
+ *
+ * A client can also fail before its first request or after a response, as at an invalid header, a refused redirect, or a body that
+ * cannot be decoded. That failure gets a span of its own. With `dispatcher`, such steps belong to the library that uses it, and what
+ * that library aborts counts as aborted by the program. Likewise, a body that the option `fetch` cannot decode gets no such span.
  *
  * The default `tracer` is that of the global provider. A further call for the same registry replaces the earlier one. Throws
  * `ROLLCALL_INVALID_ARGUMENT`.
@@ -39,10 +42,9 @@ export function traceCalls(
   })
 }
 
-function end(span: Span, { instance, status, error }: CallResult): void {
-  // Any other error comes from the program, which can abort with any value.
-  const failure = error instanceof RollcallError || error?.name === 'TimeoutError' ? error : undefined
-  const kind = failure instanceof RollcallError ? failure.code : failure?.name
+function end(span: Span, { instance, status, failure }: CallResult): void {
+  const code: unknown = failure && Reflect.get(failure, 'code')
+  const kind = typeof code === 'string' ? code : failure?.name
   const type = kind ?? (status !== undefined && status >= 500 ? String(status) : undefined)
   span.setAttributes({
     'http.response.status_code': status,
