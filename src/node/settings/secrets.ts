@@ -13,6 +13,7 @@ type Key = Pick<Line, 'number' | 'value'>
 
 const OWN_NAME = /^ROLLCALL_SECRET$/
 const MIN_BYTES = 16
+const USE_FILE = 'Put the secrets into a file, and set ROLLCALL_SECRET_FILE'
 
 /** Reads a file with one secret on each line. Throws `ROLLCALL_CONFIG_FILE`. */
 export function readSecretFile(path: string, warn: Warn): SecretOptions {
@@ -37,13 +38,12 @@ export function readSecretVariable(name: string, text: string, warn: Warn): Secr
 
 function keysOfVariable(text: string, only: Line | undefined, source: Source, warn: Warn): readonly Key[] {
   // Formatted JSON has its brackets on lines of their own.
-  const formatted = /^\s*\[\s*\n[^]*\n\s*\]\s*$/.test(text) ? parseList(text) : undefined
+  const formatted = /^\s*\[\s*\n[^\\]*\n\s*\]\s*$/.test(text) ? parseList(text) : undefined
   if (formatted?.every(isEncodedKey) === true) return formatted.map(keyOf)
   return (only === undefined ? readSecretLines(text, source, warn) : [only]).flatMap(({ number, value }) => {
-    const list = parseList(value)
-    if (list === undefined && resemblesList(value))
-      throw sourceError(source, 'looks like a list. Write ["first", "second"], or ["secret"] for one', number)
-    return (list ?? [value]).map((each) => ({ number, value: each }))
+    const fault = listFault(value)
+    if (fault !== undefined) throw sourceError(source, fault, number)
+    return (parseList(value) ?? [value]).map((each) => ({ number, value: each }))
   })
 }
 
@@ -64,15 +64,33 @@ const keyOf = (value: string): Key => ({ number: 1, value })
 /** A key in hex or Base64. It cannot contain a separator, as a password can. */
 const isEncodedKey = (text: string): boolean => /^(?=.{16})[\w+/-]+=*$/.test(text)
 
-/** The items of a list in JSON. With an escape, a comment or a short item, a node of 0.10.0 takes the whole text for one secret. */
+/** The items of a list of texts in JSON. */
 function parseList(text: string): readonly string[] | undefined {
   try {
-    const list: unknown = /\\|\s;\S/.test(text) ? undefined : JSON.parse(text)
-    const isKey = (item: unknown): item is string => typeof item === 'string' && item.length >= MIN_BYTES
-    return Array.isArray(list) && list.length > 0 && list.every(isKey) ? list : undefined
+    const list: unknown = JSON.parse(text)
+    const isText = (item: unknown): item is string => typeof item === 'string'
+    return Array.isArray(list) && list.length > 0 && list.every(isText) ? list : undefined
   } catch {
     return undefined
   }
+}
+
+/** Why a line is neither one secret nor a valid list. Undefined if it is one of the two. */
+function listFault(text: string): string | undefined {
+  const list = parseList(text)
+  if (list === undefined) {
+    if (/^["']?\[\s*["'].{16,}["'][\s,]*\]["']?\s*(?:[#;]|\/[/*])/.test(text))
+      return 'has a comment after its list. Remove the comment'
+    return resemblesList(text)
+      ? 'looks like a list. Write ["first", "second"], or ["secret"] for one'
+      : undefined
+  }
+  // One setting could give different secrets, depending on the tool that passes it on.
+  if (text.includes('\\'))
+    return `has a backslash in its list, which some shells and env files remove. ${USE_FILE}`
+  if (/\s;\S/.test(text))
+    return `has a space and a semicolon in its list, where some files begin a comment. ${USE_FILE}`
+  return undefined
 }
 
 const QUOTED_OR_ENCODED = /"[^"]*"|'[^']*'|[“„][^“”]*[“”]|‘[^’]*’|[\w+/=-]{16,}/g

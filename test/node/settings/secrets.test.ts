@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { inspect } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { readSecretFile, readSecretVariable, type SecretOptions } from '../../../src/node/settings/secrets.ts'
 import { fileWith, SAVED_FORMS } from './files.ts'
@@ -148,15 +149,34 @@ test.each([
   'A\\nB',
   '[\\"A\\",\\"B\\"]',
   '["A",\n"B"]',
-  '["A", "short"]',
   '[\n"A",\n"B, and more words"\n]',
-  '["A", "B\\u0021"]',
-  '["A", "B\\"s"]',
   'ROLLCALL_SECRET=A,B',
 ])('the list %j is refused, with the form to write', (form) => {
   for (const pair of PAIRS) {
     const reading = (): unknown => readSecretVariable('NAME', withKeys(form, pair), expect.unreachable)
     expect(reading).toThrow(/^The variable NAME(?:, line 1,)? looks like a list. Write \["first", "second"\]/)
+  }
+})
+
+test.each([
+  ['["A", "short"]', 'too short: it must have at least 16 bytes, not 5'],
+  ['["A", "B\\u0021"]', 'has a backslash in its list'],
+  ['["A", "B\\"s"]', 'has a backslash in its list'],
+  ['["A", "B ;old"]', 'has a space and a semicolon in its list'],
+  ['["A", "B"] ;old', 'has a comment after its list'],
+  ['["A", "B"] # since May', 'has a comment after its list'],
+  ['["A"]#old', 'has a comment after its list'],
+  ['\'["A", "B"]\' // old', 'has a comment after its list'],
+  ['ROLLCALL_SECRET=["A", "B"] # since May', 'has a comment after its list'],
+])('the list %j is refused with its cause, and without its keys', async (form, cause) => {
+  for (const pair of PAIRS) {
+    const reading = Promise.try(() => readSecretVariable('NAME', withKeys(form, pair), expect.unreachable))
+    const error = await reading.catch((thrown: unknown) => thrown)
+    expect(error).toMatchObject({
+      code: 'ROLLCALL_INVALID_OPTION',
+      message: expect.stringContaining(cause) as unknown,
+    })
+    for (const key of pair) expect(inspect(error)).not.toContain(key.slice(0, 8))
   }
 })
 
