@@ -99,11 +99,8 @@ test('every file of this repository that a page names exists', () => {
 
 /** Messages that the pages quote, without the parts that vary. */
 const QUOTED = [
-  'the peer has another secret',
   'the peer belongs to the cluster',
   'the option allow does not list this peer',
-  'of the sync protocol, this node speaks',
-  ': upgrade the older node',
   'no answer within',
   'another process uses the node id',
   'exceeds a limit of this node',

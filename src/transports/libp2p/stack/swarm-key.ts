@@ -9,7 +9,7 @@ export const keyOfSecret = (secret: string | Uint8Array): Uint8Array =>
 
 /**
  * Derives the libp2p pre-shared key from the `secret` of a cluster. Use it when you create the libp2p node yourself.
- * Throws `ROLLCALL_INVALID_OPTION` for a placeholder.
+ * Throws `ROLLCALL_INVALID_OPTION` for a placeholder. With `@libp2p/pnet` 3.0.27, a process fails after about 5,000 connections.
  *
  * @returns the content of a `swarm.key` file, for `preSharedKey({ psk })` of `@libp2p/pnet`
  *
