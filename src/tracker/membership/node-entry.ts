@@ -5,8 +5,8 @@ import { isRecord } from '../../base/validation.ts'
 /** Reserved topic of the entry by which a node describes itself. The key is its name. */
 export const NODE_TOPIC = '$node'
 
-/** The revision of protocol 2 that this node follows. Nodes of a lower one send no ages, so they cannot be judged in a large cluster. */
-export const REVISION = 2
+/** Only nodes of 0.12.0 read it. They report a node with a lower one as `ROLLCALL_PROTOCOL_MISMATCH`. */
+const REVISION = 2
 
 /** One half of a pubsub on a node. No node uses an `id` twice, also not after a restart. */
 export type PubSubEnd = {
@@ -28,7 +28,6 @@ export interface NodeFacts {
   /** Version of the rollcall library that it runs. */
   readonly library: string
   readonly downPeriodMs?: number | undefined
-  readonly revision: number
   readonly pubsubs: readonly PubSubEnd[]
 }
 
@@ -37,24 +36,16 @@ export const UNKNOWN_FACTS: NodeFacts = Object.freeze({
   addresses: [],
   zone: undefined,
   library: '',
-  revision: 0,
   pubsubs: NO_ENDS,
 })
 
 /** Largest number of addresses of a node. Without a limit, one node could fill the dial queues of all others. */
 const MAX_ADDRESSES = 32
 
-export const factsToMeta = ({
-  addresses,
-  zone,
-  library,
-  downPeriodMs,
-  revision,
-  pubsubs,
-}: NodeFacts): JsonObject => ({
+export const factsToMeta = ({ addresses, zone, library, downPeriodMs, pubsubs }: NodeFacts): JsonObject => ({
   addresses: addresses.slice(0, MAX_ADDRESSES),
   library,
-  revision,
+  revision: REVISION,
   ...(downPeriodMs === undefined ? {} : { downPeriodMs }),
   ...(zone === undefined ? {} : { zone }),
   ...(pubsubs.length === 0 ? {} : { pubsubs }),
@@ -62,14 +53,13 @@ export const factsToMeta = ({
 
 /** Reads an entry of the `$node` topic. A field of the wrong type counts as absent. */
 export function readFacts({ key, meta }: Entry<Json>): NodeFacts {
-  const { addresses, zone, library, downPeriodMs, revision, pubsubs } = isRecord(meta) ? meta : {}
+  const { addresses, zone, library, downPeriodMs, pubsubs } = isRecord(meta) ? meta : {}
   return Object.freeze({
     name: key,
     addresses: readAddresses(addresses),
     zone: isString(zone) ? zone : undefined,
     library: isString(library) ? library : '',
     downPeriodMs: typeof downPeriodMs === 'number' && downPeriodMs > 0 ? downPeriodMs : undefined,
-    revision: typeof revision === 'number' ? revision : 0,
     pubsubs: Array.isArray(pubsubs) ? pubsubs.slice(0, MAX_PUBSUB_ENDS).filter(isEnd) : NO_ENDS,
   })
 }

@@ -4,7 +4,7 @@ import { Writer, type Draft } from '../../core/writer.ts'
 import { LIBRARY_VERSION } from '../../base/version.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import { Identity } from './identity.ts'
-import { factsToMeta, NODE_TOPIC, REVISION, type PubSubEnd } from './node-entry.ts'
+import { factsToMeta, NODE_TOPIC, type PubSubEnd } from './node-entry.ts'
 
 /** The clock is wrong from the year 2109 on. Later incarnations must still be safe integers. */
 const MAX_WALL_MS = 2 ** 42
@@ -47,7 +47,6 @@ export class OwnNode {
       zone,
       library: LIBRARY_VERSION,
       downPeriodMs,
-      revision: REVISION,
       pubsubs,
     })
     return { kind: 'put', ref, topic: NODE_TOPIC, key: name, meta }

@@ -1,8 +1,7 @@
 import type { Entry, NodeId, SignedHead } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import { NO_HEAD, type Change } from '../../core/owner-state.ts'
-import { RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
-import { printValue } from '../../base/validation.ts'
+import type { RollcallErrorCode } from '../../base/errors.ts'
 import type { ExcerptWrites } from '../../wire/excerpt.ts'
 import type { ReceivedBeat } from '../../wire/gossip.ts'
 import type { HashedFrame } from '../../wire/writes.ts'
@@ -10,7 +9,6 @@ import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Report } from '../types.ts'
 import type { KnownNodes } from './known-nodes.ts'
 import type { Members } from './members.ts'
-import { REVISION, type NodeFacts } from './node-entry.ts'
 import { reportDiff } from './report-diff.ts'
 
 /**
@@ -235,18 +233,9 @@ export class OwnerEntries {
     const facts = this.#known.directory.readEntry(entry)
     if (facts === undefined || owner === this.#selfId) return
     this.#ports.described(owner)
-    if (facts.revision < REVISION) this.#reportRevision(owner, facts)
     const syncMs = Math.min(MAX_SYNC_WAIT_MS, this.#known.budget.used / SYNC_BYTES_PER_MS)
     this.#options.transport.learn(owner, facts.addresses, via, syncMs)
     if (this.#known.replica.isVisible(owner)) this.#members.claimPlace(owner)
-  }
-
-  #reportRevision(owner: NodeId, { library, revision }: NodeFacts): void {
-    const error = new RollcallError(
-      'ROLLCALL_PROTOCOL_MISMATCH',
-      `${owner} runs the version ${printValue(library)} with revision ${revision} of the protocol, but this node needs revision ${REVISION}, or living nodes can go down: upgrade that node to 0.10.0 first`,
-    )
-    this.#ports.report('problem', { where: owner, error })
   }
 
   #reject(from: NodeId, code: RollcallErrorCode, message: string): void {

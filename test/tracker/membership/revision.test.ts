@@ -15,25 +15,14 @@ async function setUp() {
 const beatWith = (topic: string, meta: JsonObject): Uint8Array =>
   beatOf('b', { to: 1, writes: [{ kind: 'put', version: 1, ref: 1, topic, key: 'b', meta }] })
 
-test('a node announces revision 2, without which nodes of 0.10.0 would stop trusting ages', async () => {
+test('a node announces revision 2, without which nodes of 0.12.0 would report a mismatch', async () => {
   const { registry } = await setUp()
   expect(registry.tracker.list('$node')).toMatchObject([{ meta: { revision: 2 } }])
 })
 
-test.each<[JsonObject, string]>([
-  [{ library: '0.7.0', revision: 1 }, '"0.7.0" with revision 1'],
-  [{ library: '0.5.0' }, '"0.5.0" with revision 0'],
-])('a node that announces %j is reported once, with the way to upgrade it', async (meta, told) => {
-  const { transport, clock, problems } = await setUp()
-  for (let n = 0; n < 2; n++) transport.events.gossip('b', 'b', beatWith('$node', meta))
-  await clock.advance(1_000)
-  expect(problems).toEqual([expect.stringMatching(/^b ROLLCALL_PROTOCOL_MISMATCH: .* to 0\.10\.0 first$/)])
-  expect(problems[0]).toContain(told)
-})
-
 test.each([
-  ['has the same revision', beatWith('$node', { revision: 2 })],
-  ['has a later revision', beatWith('$node', { revision: 3 })],
+  ['announces a revision', beatWith('$node', { revision: 2 })],
+  ['announces no revision', beatWith('$node', {})],
   ['has not sent its entries yet', heartbeatOf('b')],
   ['has no entry about itself', beatWith('other', {})],
 ])('a member that %s is not reported', async (_, beat) => {
