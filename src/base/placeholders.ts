@@ -1,7 +1,7 @@
 import { RollcallError, type RollcallErrorCode } from './errors.ts'
 import { isWorded, SURE_PATH } from './key-or-name.ts'
 
-/** The SHA-256 of "test". It is printed in many manuals, also in that of rollcall 0.10.0. */
+/** The SHA-256 of "test". It is printed in many manuals. */
 const PUBLISHED_KEY = '9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08'
 
 /** `${NAME}`, `$(NAME)` and `{{ name }}`, whatever the name is. */

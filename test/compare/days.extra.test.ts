@@ -3,7 +3,7 @@ import { drawDay } from '../promises/day.ts'
 import { effort } from '../support/effort.ts'
 import { playDay } from './play-day.ts'
 
-/** Days on which 0.8.0 lists a lost host for too long, or suspects living nodes. On day 9, 0.9.0 leaves a dead node `joining`. */
+/** Days that can leave a lost host listed for too long, or make living nodes look suspect. Day 9 can leave a dead node `joining`. */
 const SEEDS = [9, 32, 69, 104, 24, 45, 50, 59].slice(0, effort(8, 4))
 
 test.each(SEEDS)('day %i keeps the promises, and ends without a false alarm', async (seed) => {

@@ -5,7 +5,7 @@ import { expect, onTestFinished } from 'vitest'
 import { projectWithPackage } from '../support/bundled.ts'
 import { freePort } from '../support/free-port.ts'
 import { startNode, type NodeProcess } from './nodes.ts'
-import { RELEASES, testWithRelease } from './release.ts'
+import { testWithRelease } from './release.ts'
 
 const peersOf = async (node: NodeProcess): Promise<string[]> => (await node.ask<string[]>('peers')).sort()
 
@@ -42,10 +42,8 @@ async function expectFilesToOpen(writer: string, reader: string): Promise<void> 
   expect(await readFile(files.identityFile)).toEqual(identity)
 }
 
-testWithRelease(
-  'the files of a released node give the same id and the same peers',
-  async (released) => expectFilesToOpen(released, await projectWithPackage()),
-  RELEASES,
+testWithRelease('the files of a released node give the same id and the same peers', async (released) =>
+  expectFilesToOpen(released, await projectWithPackage()),
 )
 
 testWithRelease('a node that is rolled back to that release keeps its id and its peers', async (released) =>

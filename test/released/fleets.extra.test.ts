@@ -3,7 +3,6 @@ import { expect } from 'vitest'
 import { compareFleets } from '../compare/fleets/index.ts'
 import { projectWithPackage } from '../support/bundled.ts'
 import { effort } from '../support/effort.ts'
-import { LAST_RELEASE } from './project.ts'
 import { testWithRelease } from './release.ts'
 
 /** All fleets in one test would come close to its time limit. */
@@ -18,6 +17,5 @@ for (let first = 1; first <= effort(300, BLOCK); first += BLOCK) {
       const seeds = Array.from({ length: BLOCK }, (_, at) => first + at)
       expect(await compareFleets({ before, after, seeds })).toBe(true)
     },
-    [LAST_RELEASE],
   )
 }

@@ -3,7 +3,6 @@ import { createRequire } from 'node:module'
 import { promisify } from 'node:util'
 import { expect } from 'vitest'
 import { projectWithPackage } from '../support/bundled.ts'
-import { LAST_RELEASE } from './project.ts'
 import { testWithRelease } from './release.ts'
 
 const USERS = [
@@ -46,5 +45,4 @@ testWithRelease(
     )
     expect(JSON.parse(stdout)).toEqual(Object.fromEntries(USERS.map(([, name]) => [name, refusal])))
   },
-  [LAST_RELEASE],
 )

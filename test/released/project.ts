@@ -3,7 +3,7 @@ import { cp, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { installPackage, madeOnce } from '../support/bundled.ts'
+import { madeOnce } from '../support/bundled.ts'
 
 export const LAST_RELEASE = 'e1b91f65'
 
@@ -27,25 +27,18 @@ export const releasedProject = (release: string): Promise<string> =>
     try {
       await run('git', ['archive', '--output', archive, release])
       await run('tar', ['-xf', archive, '-C', source])
-      // It gets our packages. One that only an earlier release imports stays a development dependency, such as `p-queue`.
+      // It gets our packages. One that only the last release imports must stay a development dependency.
       await symlink(resolve('node_modules'), join(source, 'node_modules'))
-      const isOnLibp2p2 = /"libp2p": "\D?2\./.test(git('show', `${release}:package.json`))
-      await (isOnLibp2p2 ? installOnLibp2p2 : installOwnBuild)(source, project)
+      await installOwnBuild(source, project)
     } finally {
       await rm(source, { recursive: true })
     }
   })
 
-/** From 0.12.0 on, a release inlines its libraries. So only its own script makes what users run. */
+/** A release inlines its libraries. So only its own script makes what users run. */
 async function installOwnBuild(source: string, project: string): Promise<void> {
   await run(process.execPath, ['scripts/build.mjs'], { cwd: source })
   for (const path of ['dist', 'package.json'])
     await cp(join(source, path), join(project, 'node_modules/rollcall', path), { recursive: true })
   await writeFile(join(project, 'package.json'), '{"type":"module"}')
-}
-
-/** For the releases up to 0.11.0. */
-async function installOnLibp2p2(source: string, project: string): Promise<void> {
-  await symlink(resolve('test/libp2p2/node_modules'), join(source, 'src/transports/node_modules'))
-  await installPackage(source, project)
 }

@@ -8,14 +8,10 @@ import * as postgres from '../../src/presence/postgres/index.ts'
 import { missingPostgres, startPostgres } from '../presence/sockets/postgres.ts'
 import { CLUSTER } from '../support/cluster-name.ts'
 import { mustSkip } from '../support/programs.ts'
-import { LAST_RELEASE } from './project.ts'
-import { RELEASES, testWithRelease } from './release.ts'
+import { testWithRelease } from './release.ts'
 
 const PRESENT = { ...rollcall, ...presence, ...postgres }
 type Package = typeof PRESENT
-
-/** Those that have a writer of last seen. `test/presence/sockets/writer.extra.test.ts` opens the tables of the guides before them. */
-const WITH_WRITER = RELEASES.slice(RELEASES.indexOf('74b88497'))
 
 async function load(project: string): Promise<Package> {
   const entries = ['index.js', 'presence/index.js', 'presence/postgres/index.js'].map(
@@ -75,16 +71,9 @@ testWithRelease(
     skip(mustSkip('last seen', missingPostgres))
     return expectTableToOpen(released)
   },
-  WITH_WRITER,
 )
 
-/** Whether the first and the second server are authoritative. 0.11.0 knows no audiences, so each reports without waiting for the other. */
-const SHARING = [
-  { release: '7e03c55f', authoritative: [true, true] },
-  { release: LAST_RELEASE, authoritative: [true, false] },
-].flatMap((each) => (['released', 'present'] as const).map((first) => ({ ...each, first })))
-
-for (const { release, authoritative, first } of SHARING) {
+for (const first of ['released', 'present'] as const) {
   testWithRelease(
     `its writer shares the cluster and the table, and the ${first} one, which starts and stops first, sets nobody else offline`,
     async (project, { skip }) => {
@@ -102,7 +91,7 @@ for (const { release, authoritative, first } of SHARING) {
       const [firstCode, secondCode] = first === 'released' ? [released, PRESENT] : [PRESENT, released]
       const one = await startServer(firstCode, pool)
       const other = await startServer(secondCode, pool, one.tracker.addresses)
-      await expect.poll(() => [one.users.authoritative, other.users.authoritative]).toEqual(authoritative)
+      await expect.poll(() => [one.users.authoritative, other.users.authoritative]).toEqual([true, false])
       one.enter('ada')
       other.enter('bob')
       await expect.poll(online).toEqual(['ada', 'bob'])
@@ -113,6 +102,5 @@ for (const { release, authoritative, first } of SHARING) {
       expect(await rows('SELECT DISTINCT key FROM leaves')).toEqual(['ada'])
       expect([...one.problems, ...other.problems]).toEqual([])
     },
-    [release],
   )
 }

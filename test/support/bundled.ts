@@ -97,10 +97,10 @@ export async function bundled(script: URL): Promise<URL> {
   return pathToFileURL(join(folder, `${name}.js`))
 }
 
-/** Builds the package whose source is in `root`, and installs it in the folder `project`. */
-export async function installPackage(root: string, project: string): Promise<void> {
+/** Builds the package, and installs it in the folder `project`. */
+async function installPackage(project: string): Promise<void> {
   const target = join(project, 'node_modules', 'rollcall')
-  const source = join(root, 'package.json')
+  const source = join(ROOT, 'package.json')
   const { exports, bin } = JSON.parse(await readFile(source, 'utf8')) as {
     exports: Readonly<Record<string, string | { readonly default: string; readonly types: string }>>
     bin: { readonly rollcall: string }
@@ -110,7 +110,7 @@ export async function installPackage(root: string, project: string): Promise<voi
   const files = [...Object.values(exports), { default: bin.rollcall, types: bin.rollcall }].flatMap((each) =>
     typeof each === 'string'
       ? []
-      : [[nameOf(each.default), join(root, 'src', `${nameOf(each.types)}.ts`)] as const],
+      : [[nameOf(each.default), join(ROOT, 'src', `${nameOf(each.types)}.ts`)] as const],
   )
   await bundle(Object.fromEntries(files), join(target, 'dist'))
   await copyFile(source, join(target, 'package.json'))
@@ -120,8 +120,7 @@ export async function installPackage(root: string, project: string): Promise<voi
 /**
  * Returns a folder in which the package `rollcall` is installed, built from this source. Scripts there can import it.
  */
-export const projectWithPackage = (): Promise<string> =>
-  madeOnce('project', (unfinished) => installPackage(ROOT, unfinished))
+export const projectWithPackage = (): Promise<string> => madeOnce('project', installPackage)
 
 /**
  * Compiles a folder of scripts that import the package `rollcall`, and returns the compiled folder. The scripts keep

@@ -1,5 +1,3 @@
-import { execFileSync } from 'node:child_process'
-import { mkdtemp, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import pg from 'pg'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
@@ -15,7 +13,6 @@ import { quoted } from '../../../src/presence/postgres/table.ts'
 import { StatusReporter } from '../../../src/presence/status/reporter.ts'
 import { recipe } from '../../embedding/recipes.ts'
 import { lacksHistory, LAST_RELEASE, releasedProject } from '../../released/project.ts'
-import { projectWithPackage } from '../../support/bundled.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { mustSkip } from '../../support/programs.ts'
 import { missingPostgres, startPostgres } from './postgres.ts'
@@ -23,17 +20,6 @@ import { missingPostgres, startPostgres } from './postgres.ts'
 const HOUR_MS = 3_600_000
 const NEVER = { comparePeriodMs: HOUR_MS }
 const OFTEN = { comparePeriodMs: 200 }
-
-/** The schema and the writer that the guide of a release had. */
-async function guideOf(commit: string) {
-  const guide = execFileSync('git', ['show', `${commit}:docs/presence.md`], { encoding: 'utf8' })
-  const [schema, code] = [/^CREATE TABLE[^]*?(?=^```)/m, /^\/\/ last-seen.mjs[^]*?(?=^```)/m].map(
-    (block) => block.exec(guide)![0],
-  )
-  const file = join(await mkdtemp(join(await projectWithPackage(), 'writer-')), 'last-seen.mjs')
-  await writeFile(file, code.replace('COMPARE_EVERY_MS = 60_000', 'COMPARE_EVERY_MS = 200'))
-  return { schema, ...((await import(file)) as { recordLastSeen: typeof recordLastSeen }) }
-}
 
 const isForMarks = ({ text }: pg.QueryConfig) => text.includes('now()')
 
@@ -507,53 +493,6 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
       const old = await startOther(pool, 'bob', Object.assign({}, ...parts) as never)
       await expect.poll(states).toEqual(['ada false', 'bob true', 'stuck false'])
       expect([await marks(), before.length, old.codes, problems]).toEqual([before, 1, [], []])
-    },
-  )
-
-  test.skipIf(lacksHistory('1eb0fab1'))(
-    'shares the table of the guide of 0.4.0 with its writer',
-    async () => {
-      const old = await guideOf('1eb0fab1')
-      const { presence, pool, record, enter, sql, states, problems } = await setUp({ schema: old.schema })
-      const logged = vi.spyOn(console, 'error')
-      onTestFinished(() => logged.mockRestore())
-      record(OFTEN)
-      const tab = enter('ada')
-      await expect.poll(() => sql("SELECT FROM last_seen WHERE topic = 'rollcall/last-seen'")).toHaveLength(2)
-      old.recordLastSeen(presence, pool)
-      await sql("INSERT INTO last_seen VALUES ('room', 'stuck', true, now(), now())")
-      enter('bob')
-      tab.close()
-      await expect.poll(states).toEqual(['ada false', 'bob true', 'stuck false'])
-      expect([problems, logged.mock.calls]).toEqual([[], []])
-    },
-  )
-
-  test.skipIf(lacksHistory('d5246d0'))(
-    'takes over the table and the rows of the guide of 0.3.0',
-    async () => {
-      const old = await guideOf('d5246d0')
-      const { presence, pool, record, enter, sql, states, sinceOf } = await setUp({ schema: old.schema })
-      await sql(
-        "INSERT INTO last_seen VALUES ('room', 'left', false, '2020-01-01Z'), ('room', 'stuck', true, '2020-01-02Z')",
-      )
-      old.recordLastSeen(presence, pool)
-      const tab = enter('ada')
-      await expect.poll(states).toContain('ada true')
-      for (const statement of recipe('ADD COLUMN since').split('\n')) await sql(statement)
-      enter('bob')
-      await expect.poll(states).toContain('bob true')
-
-      presence.removeAllListeners('status')
-      record(OFTEN)
-      await expect.poll(states).toEqual(['ada true', 'bob true', 'left false', 'stuck false'])
-      tab.close()
-      const { since } = await nextStatus(presence)
-      await expect.poll(() => sinceOf('ada')).toBe(since)
-      expect(Object.fromEntries(await readLastSeen(pool, 'room', ['left', 'stuck']))).toEqual({
-        left: { online: false, since: Date.parse('2020-01-01') },
-        stuck: { online: false, since: Date.parse('2020-01-02') },
-      })
     },
   )
 })

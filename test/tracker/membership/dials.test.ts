@@ -18,7 +18,7 @@ test('invented nodes cannot make a dial wait for minutes, or delay the dial afte
 })
 
 test('all queued dials get their turn, and only those of one incarnation share it', async () => {
-  // The fake timers of Jest do this. p-queue then starts no waiting task.
+  // The fake timers of Jest do this. A queue that uses the global function then starts no waiting task.
   vi.stubGlobal('queueMicrotask', () => undefined)
   onTestFinished(() => void vi.unstubAllGlobals())
   const transport = new StubTransport()

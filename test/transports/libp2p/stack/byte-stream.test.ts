@@ -25,7 +25,7 @@ async function countBytes({ chunks }: ByteStream): Promise<number> {
   return count
 }
 
-test('one large write arrives whole, in frames that a node of 0.11.0 accepts', async () => {
+test('one large write arrives whole, in frames of at most 64 KiB', async () => {
   const { near, far } = await openStream()
   const frames = vi.spyOn(near as Stream & { sendFrame(header: { length: number }): boolean }, 'sendFrame')
   const [writer, counted] = [byteStreamOf(near), countBytes(byteStreamOf(far))]

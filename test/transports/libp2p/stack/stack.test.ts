@@ -12,7 +12,6 @@ import type { RollcallError } from '../../../../src/base/errors.ts'
 import { fromLibp2p, libp2pTransport, swarmKey } from '../../../../src/transports/libp2p/index.ts'
 import type { Libp2pNode } from '../../../../src/transports/libp2p/index.ts'
 import { startFailure } from '../../../../src/transports/libp2p/stack/node-lifecycle.ts'
-import * as libp2p2 from '../../../libp2p2/index.ts'
 import { bytes, createDefault, createUserNode, pubsubOf, Recorder, SMALL_GOSSIP, until } from '../harness.ts'
 
 const cleanups: (() => unknown)[] = []
@@ -44,8 +43,8 @@ describe('a node with incompatible parts is rejected, and the error names the pa
     expect(await refusalMessage(node)).toMatch(/no gossipsub for libp2p 3 .*@libp2p\/gossipsub 17/)
   })
 
-  test('libp2p 2', async () => {
-    const node = await libp2p2.createLibp2p({ start: false })
+  test('a node without the method use, such as one of libp2p 2', async () => {
+    const node = Object.assign(await createLibp2p({ start: false }), { use: undefined })
     expect(await refusalMessage(node)).toMatch(/not a node of libp2p 3; .*@libp2p\/gossipsub 17/)
   })
 
