@@ -5,7 +5,7 @@ const SECTIONS = new Set(['http', 'proxy', 'docker', 'routes', 'service', 'retry
 
 /** Among the names of options, those of numbers. */
 const NUMERIC =
-  /^(?:port|limit|retryBudget|flapLimit|fullMeshNodes|largeDegree)$|^(?:max|min)[A-Z]|[a-z](?:Ms|PerSecond|Errors)$/
+  /^(?:port|limit|keySegment|retryBudget|flapLimit|fullMeshNodes|largeDegree)$|^(?:max|min)[A-Z]|[a-z](?:Ms|PerSecond|Errors)$/
 
 /** The options that are names in the cluster, which must be in Unicode form NFC. A secret or a path stays as it is. */
 const NAMES = new Set(['name', 'zone', 'service', 'node', 'function', 'capability'])

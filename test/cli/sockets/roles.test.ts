@@ -66,10 +66,12 @@ onUnix('signals')(
       'The routes stay as they were: routes[0]: The option path',
     )
     expect(await statusOf('/a')).toBe(200)
+    const byKey = '{ "path": "/docs", "service": "Web", "balance": "owner", "keySegment": "1" }'
     await reload(
-      '[{ "path": "/b", "service": "Web" }, { "service": "Nobody" }]',
+      `[{ "path": "/b", "service": "Web" }, ${byKey}, { "service": "Nobody" }]`,
       'The routes were read again',
     )
+    expect([await statusOf('/docs/plan'), await statusOf('/docs')]).toEqual([200, 400])
     expect(await statusOf('/a')).toBe(503)
     await waitFor(() => expect(run.errors()).toContain('ROLLCALL_CALL_NOSERVICE'))
 

@@ -86,7 +86,13 @@ test.each([
 
 test('only options become numbers, and the data of the user stays as written', () => {
   const data = { maxApi: '3', port: '80', retry: { delayMs: 'Infinity' } }
-  const route = (value: unknown) => ({ timeoutMs: value, retry: { limit: value }, metadata: data })
+  const route = (value: unknown) => ({
+    timeoutMs: value,
+    keySegment: value,
+    keyQuery: '3',
+    retry: { limit: value },
+    metadata: data,
+  })
   const config = (value: unknown) => ({
     flapLimit: value,
     http: { port: value },
