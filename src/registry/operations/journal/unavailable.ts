@@ -1,6 +1,6 @@
 import { BoundedMap } from '../../../base/bounded-map.ts'
 import type { Clock } from '../../../base/time/clock.ts'
-import { isReady } from '../../definition/instance.ts'
+import { isReady, type ServiceEntry } from '../../definition/instance.ts'
 import type { ServiceChange } from '../../state/service-changes.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'
 import type { UnavailableService } from './types.ts'
@@ -23,12 +23,25 @@ interface Outage {
 const isForgotten = ({ isEmpty, changedAt }: Outage, now: number): boolean =>
   isEmpty && now - changedAt >= FORGET_AFTER_MS
 
-/** Follows which services have no ready instance, and since when. */
+/** A service to which levers have added instances. */
+interface Addition {
+  /** Number of these instances. */
+  count: number
+  /** Whether a node has registered the service too, before or meanwhile. */
+  wasRegistered: boolean
+}
+
+const isAdded = ({ levers }: ServiceEntry): boolean =>
+  levers?.some(({ kind }) => kind === 'add-instance') === true
+
+/** Follows which services have no ready instance, and since when. A service that only levers made ends with them. */
 export class UnavailableServices implements Observer {
   readonly #index: ServiceIndex
   readonly #clock: Clock
   /** By name, the longest first. */
   readonly #outages = new BoundedMap<string, Outage>(MAX_NAMES)
+  /** By name. It has at most one item for each lever. */
+  readonly #additions = new Map<string, Addition>()
 
   constructor(index: ServiceIndex, clock: Clock) {
     this.#index = index
@@ -58,6 +71,7 @@ export class UnavailableServices implements Observer {
 
   clear(): void {
     this.#outages.clear()
+    this.#additions.clear()
   }
 
   /** Cost: one pass over the changes. */
@@ -66,11 +80,35 @@ export class UnavailableServices implements Observer {
     for (const change of changes) {
       if (change.kind === 'rejected') continue
       const { key } = change.entry
-      if (change.kind !== 'down' && isReady(change.entry)) {
+      const hasEnded = this.#countAdded(change.kind, change.entry)
+      if (hasEnded || (change.kind !== 'down' && isReady(change.entry))) {
         if (this.#outages.size > 0) this.#outages.delete(key)
       } else if ((doubtful ??= new Set()).size < MAX_NAMES) doubtful.add(key)
     }
     if (doubtful !== undefined) for (const name of doubtful) this.#review(name)
+  }
+
+  /** Returns whether this change removes the last instance of a service that only levers made. */
+  #countAdded(kind: ServiceChange['kind'], entry: ServiceEntry): boolean {
+    const { key: name } = entry
+    const addition = this.#additions.size > 0 ? this.#additions.get(name) : undefined
+    if (addition === undefined) {
+      if (kind === 'up' && isAdded(entry))
+        this.#additions.set(name, { count: 1, wasRegistered: this.#isRegistered(name) })
+    } else if (!isAdded(entry)) addition.wasRegistered = true
+    else if (kind === 'up') addition.count++
+    else if (kind === 'down' && --addition.count === 0) {
+      this.#additions.delete(name)
+      return !addition.wasRegistered
+    }
+    return false
+  }
+
+  /** Whether a node has an instance of the service, or its instances are still missed. */
+  #isRegistered(name: string): boolean {
+    const outage = this.#outages.get(name)
+    if (outage !== undefined && !isForgotten(outage, this.#clock.now())) return true
+    return this.#index.get(name)?.entries.some((entry) => !isAdded(entry)) === true
   }
 
   #review(name: string): void {
