@@ -46,7 +46,14 @@ test.each([
   ['reset', {}, 'neutral', '', 'earlier events may be missing'],
   ['of_a_later_version', { more: true }, 'neutral', '', ''],
 ])('describes %s', (name, payload, tone, subject, detail) => {
-  expect(describeEvent(name, JSON.stringify(payload))).toEqual({ name, tone, subject, detail })
+  const about = 'instance' in payload ? { id: 'n1/1/1', name: 'Mail', nodeName: 'post-1' } : undefined
+  expect(describeEvent(name, JSON.stringify(payload))).toEqual({
+    name,
+    tone,
+    subject,
+    detail,
+    instance: about,
+  })
 })
 
 test.each([

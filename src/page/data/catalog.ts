@@ -1,6 +1,7 @@
 import type { Instance } from '../../registry/api/types.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
 import { compareText, counted, nodeLabel, number, type Tone } from './format.ts'
+import type { Searchable } from './words.ts'
 
 /** An instance, with what is known of its node. */
 export interface InstanceRow {
@@ -10,8 +11,10 @@ export interface InstanceRow {
   readonly doubt: string | undefined
   /** Lookups with `keep-last` still return it, although it no longer matches. */
   readonly isStale: boolean
-  /** What the filter searches. It makes this text when it first needs it. */
-  searchText: string | undefined
+  /** That of its service. It is set when the service has all its rows. */
+  health: Service['health']
+  /** What the filter searches. It makes this when it first needs it. */
+  searchable: Searchable | undefined
 }
 
 /** How many instances have one state or one version. */
@@ -23,6 +26,10 @@ export interface Service {
   /** Of the whole service, also when a filter has removed rows. */
   readonly health: { readonly tone: Tone; readonly text: string }
 }
+
+const HEALTHY: Service['health'] = { tone: 'good', text: 'all ready' }
+/** The health of a service of which lookups return only stale instances. */
+export const ONLY_STALE: Service['health'] = { tone: 'bad', text: 'only stale' }
 
 /** Such an instance has no node. */
 export const isAddedByLever = ({ node }: Instance): boolean => node.startsWith('lever:')
@@ -49,7 +56,8 @@ export function servicesOf(
       nodeName,
       doubt: isDown ? 'down' : node?.suspicion,
       isStale,
-      searchText: undefined,
+      health: HEALTHY,
+      searchable: undefined,
     }
     const rows = byName.get(instance.name)
     if (rows === undefined) byName.set(instance.name, [row])
@@ -59,7 +67,9 @@ export function servicesOf(
   for (const instance of hidden.values()) add(instance, true, true)
   return [...byName.keys()].sort(compareText).map((name) => {
     const rows = byName.get(name) ?? []
-    return { name, rows, health: healthOf(rows) }
+    const health = healthOf(rows)
+    for (const row of rows) row.health = health
+    return { name, rows, health }
   })
 }
 
@@ -78,8 +88,6 @@ export const isUsable = (row: InstanceRow): boolean => stateOf(row) === 'ready'
 export const usableCount = (rows: readonly InstanceRow[]): number =>
   rows.reduce((count, row) => count + Number(isUsable(row)), 0)
 
-const HEALTHY = { tone: 'good', text: 'all ready' } as const
-
 function healthOf(rows: readonly InstanceRow[]): Service['health'] {
   const usable = usableCount(rows)
   if (usable > 0 && usable === rows.length) return HEALTHY
@@ -87,7 +95,7 @@ function healthOf(rows: readonly InstanceRow[]): Service['health'] {
   const others = rows.length - usable
   if (usable > 0)
     return { tone: 'warn', text: `${number(others)} ${others === suspected ? 'suspected' : 'not ready'}` }
-  return { tone: 'bad', text: rows.some(({ isStale }) => isStale) ? 'only stale' : 'none ready' }
+  return rows.some(({ isStale }) => isStale) ? ONLY_STALE : { tone: 'bad', text: 'none ready' }
 }
 
 /** Sorts what is wrong to the top. */
@@ -126,6 +134,10 @@ export function compareVersions(a: string, b: string): number {
     compareText(coreA, coreB) || Number(preA === undefined) - Number(preB === undefined) || compareText(a, b)
   )
 }
+
+/** The address of each instance, by its id. */
+export const addressesOf = (rows: readonly InstanceRow[]): ReadonlyMap<string, string | undefined> =>
+  new Map(rows.map(({ instance }) => [instance.id, instance.address]))
 
 /** Number of rows of all these services. */
 export const instanceCount = (services: readonly Service[]): number =>

@@ -14,6 +14,8 @@ export interface EventLine {
   /** The service, node or lever that the event is about. */
   readonly subject: string
   readonly detail: string
+  /** The instance that the event is about. A record of the journal has no address. */
+  readonly instance?: Pick<Instance, 'id' | 'name' | 'nodeName' | 'address'> | undefined
 }
 
 /** The fields of all payloads together. Each event has some of them. */
@@ -50,21 +52,36 @@ export function describeEvent(
   getKnown: () => Known = () => ({ services: [], nodes: [] }),
 ): EventLine {
   const payload = parseJson(data) as Payload
-  const { lever } = payload
+  const { lever, instance } = payload
   return {
     name,
     tone: toneOfEvent(name, payload.reason),
     subject: lever ? describeLever(lever, getKnown()) : subjectOf(payload),
     detail: lever ? leverDetailOf(lever, payload) : detailOf(name, payload),
+    instance: instance && {
+      id: instance.id,
+      name: instance.name,
+      nodeName: instance.nodeName,
+      address: instance.address,
+    },
   }
 }
 
 /** Describes a record of the journal. Its text names its subject. */
-export const describeRecord = ({ kind, reason, text }: JournalRecord): EventLine => ({
+export const describeRecord = ({
+  kind,
+  reason,
+  text,
+  instance,
+  service = '',
+  nodeName,
+}: JournalRecord): EventLine => ({
   name: kind,
   tone: toneOfEvent(kind, reason),
   subject: '',
   detail: text,
+  instance:
+    instance === undefined ? undefined : { id: instance, name: service, nodeName, address: undefined },
 })
 
 function subjectOf({ instance, node, older, name, from, where }: Payload): string {

@@ -1,4 +1,6 @@
-import { stateOf, type InstanceRow, type Service } from './catalog.ts'
+import { isUsable, ONLY_STALE, stateOf, type InstanceRow, type Service } from './catalog.ts'
+import { detailsOf } from './describe-instance.ts'
+import { hasWord, isInText, joinValues, wordMatcher, wordsOf, type Searchable, type Word } from './words.ts'
 
 /** The parameters of the address that filter instances. `q` has words, and the others have exact values. */
 export const FILTER_FIELDS = ['q', 'state', 'version', 'zone', 'node'] as const
@@ -9,57 +11,53 @@ export type Filter = Readonly<Partial<Record<(typeof FILTER_FIELDS)[number], str
 /** Whether the filter can remove anything. */
 export const isFiltering = (filter: Filter): boolean => FILTER_FIELDS.some((field) => filter[field]?.trim())
 
-const wordsOf = (q = ''): readonly string[] => q.toLowerCase().split(/\s+/)
-
-/** A test whether a text has all words of `q`. Upper and lower case are equal. */
-export function wordMatcher(q: string | undefined): (text: string) => boolean {
-  const words = wordsOf(q)
-  return (text) => hasWords(text.toLowerCase(), words)
+/** The health of a service describes only the rows that cause it: `1 not ready` does not describe the ready ones. */
+function healthTextOf(row: InstanceRow): string | undefined {
+  const { health, isStale } = row
+  if (health === ONLY_STALE) return isStale ? health.text : undefined
+  return health.tone === 'good' || !isUsable(row) ? health.text : undefined
 }
 
-function hasWords(text: string, words: readonly string[]): boolean {
-  for (const word of words) if (!text.includes(word)) return false
-  return true
-}
-
-function searchTextOf(row: InstanceRow): string {
-  const { name, version, address, zone } = row.instance
-  return (row.searchText ??= [
-    name,
-    version,
-    stateOf(row),
-    row.nodeName,
-    address,
-    zone,
-    row.doubt,
-    row.isStale ? 'stale' : '',
-  ]
-    .join(' ')
-    .toLowerCase())
-}
+const searchableOf = (row: InstanceRow): Searchable =>
+  (row.searchable ??= {
+    names: joinValues([row.instance.name, row.nodeName]),
+    text: `${joinValues([stateOf(row), row.doubt, row.isStale && 'stale', healthTextOf(row)])}\n${detailsOf(row.instance)}`,
+  })
 
 /** Making the texts is most of the work of a filter. This does it before the first key. */
 export function prepareSearch(rows: readonly InstanceRow[]): void {
-  for (const row of rows) searchTextOf(row)
+  for (const row of rows) searchableOf(row)
 }
 
-/** A filter, read once for all rows. '' matches everything. */
-type Criteria = Readonly<Record<Exclude<keyof Filter, 'q'>, string>> & { readonly words: readonly string[] }
+/** What a view shows in a row beside the instance, in lower case. */
+export type NoteOf = (row: InstanceRow) => string | undefined
 
-const criteriaOf = ({ q, state = '', version = '', zone = '', node = '' }: Filter): Criteria => ({
+/** A filter, read once for all rows. '' matches everything. */
+type Criteria = Readonly<Record<Exclude<keyof Filter, 'q'>, string>> & {
+  readonly words: readonly Word[]
+  readonly noteOf: NoteOf | undefined
+}
+
+const criteriaOf = (
+  { q, state = '', version = '', zone = '', node = '' }: Filter,
+  noteOf?: NoteOf,
+): Criteria => ({
   words: wordsOf(q),
+  noteOf,
   state,
   version,
   zone,
   node,
 })
 
-function passes(row: InstanceRow, { words, state, version, zone, node }: Criteria): boolean {
+function passes(row: InstanceRow, { words, noteOf, state, version, zone, node }: Criteria): boolean {
   const { instance, nodeName } = row
   if (state && stateOf(row) !== state) return false
   if ((version && instance.version !== version) || (zone && instance.zone !== zone)) return false
   if (node && instance.node !== node && nodeName !== node) return false
-  return hasWords(searchTextOf(row), words)
+  for (const word of words)
+    if (!hasWord(searchableOf(row), word) && !isInText(noteOf?.(row) ?? '', word)) return false
+  return true
 }
 
 /** It runs 10,000 times for one key if each instance is a service of its own. So it allocates nothing until a row fails. */
@@ -74,27 +72,31 @@ function keep(rows: readonly InstanceRow[], criteria: Criteria): readonly Instan
 }
 
 /**
- * The rows that pass the filter. Words are searched in the name, version, state, node, address and zone. If all rows pass, it
+ * The rows that pass the filter. Words are searched in all that a row or its panel shows. If all rows pass, it
  * returns the same array, so that nothing is computed or drawn again for it.
  */
-export const filterRows = (rows: readonly InstanceRow[], filter: Filter): readonly InstanceRow[] =>
-  isFiltering(filter) ? keep(rows, criteriaOf(filter)) : rows
+export const filterRows = (
+  rows: readonly InstanceRow[],
+  filter: Filter,
+  noteOf?: NoteOf,
+): readonly InstanceRow[] => (isFiltering(filter) ? keep(rows, criteriaOf(filter, noteOf)) : rows)
 
 /**
- * The services that have matching instances, each with only those. A service without instances matches by its name. A service
+ * The services that have matching instances, each with only those. A service without instances matches by its name and health. A service
  * that loses no row stays the same object, and so does the array if nothing is lost.
  */
 export function filterServices(services: readonly Service[], filter: Filter): readonly Service[] {
   if (!isFiltering(filter)) return services
   const criteria = criteriaOf(filter)
   const isWordsOnly = !isFiltering({ ...filter, q: '' })
+  const hasWords = wordMatcher(filter.q)
   const found: Service[] = []
   let isWhole = true
   for (const service of services) {
     const rows = keep(service.rows, criteria)
     const isKept =
       rows === service.rows &&
-      (rows.length > 0 || (isWordsOnly && hasWords(service.name.toLowerCase(), criteria.words)))
+      (rows.length > 0 || (isWordsOnly && hasWords([service.name], [service.health.text])))
     if (isKept) found.push(service)
     else if (rows.length > 0) found.push({ ...service, rows })
     isWhole &&= isKept

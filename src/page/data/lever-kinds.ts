@@ -1,20 +1,32 @@
 import type { LeverKind } from '../../registry/api/levers.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
-import { isUsable, stateOf, usableCount, type InstanceRow, type Service } from './catalog.ts'
-import { counted, duration, number } from './format.ts'
+import { isAddedByLever, isUsable, stateOf, usableCount, type InstanceRow, type Service } from './catalog.ts'
+import { counted, number } from './format.ts'
 import type { Params } from './route.ts'
 
 /** A field of the form. A field with `unit` is a number, which is multiplied by it. */
-interface LeverField {
+export interface LeverField {
   readonly name: string
   readonly label: string
   readonly isRequired?: boolean
   readonly unit?: number
+  /** The least and the greatest number that a node accepts, in the unit of the label. */
+  readonly range?: readonly [number, number]
+  /** What a text must look like, and that rule in words. */
+  readonly format?: { readonly pattern: RegExp; readonly text: string }
 }
 
 const SERVICE = { name: 'service', label: 'Service' }
 const VERSION = { name: 'version', label: 'Version' }
 const ZONE = { name: 'zone', label: 'Zone' }
+const PROBE = {
+  name: 'probe',
+  label: 'Probe',
+  format: {
+    pattern: /^(?:startup|liveness|readiness|capabilities\..+)$/,
+    text: 'startup, liveness, readiness or capabilities.<name>',
+  },
+}
 const required = (field: LeverField): LeverField => ({ ...field, isRequired: true })
 
 interface LeverForm {
@@ -23,7 +35,7 @@ interface LeverForm {
   readonly fields: readonly LeverField[]
 }
 
-/** The levers by kind, with the fields of each. The server checks the values. */
+/** The levers by kind, with the fields of each. */
 export const LEVER_KINDS: ReadonlyMap<string, LeverForm> = new Map<LeverKind, LeverForm>([
   [
     'out-of-service',
@@ -38,7 +50,12 @@ export const LEVER_KINDS: ReadonlyMap<string, LeverForm> = new Map<LeverKind, Le
     {
       title: 'Shift lookups',
       help: 'One version or one zone gets this share of the lookups. Use it for a canary, or to drain a zone.',
-      fields: [SERVICE, VERSION, ZONE, required({ name: 'percent', label: 'Percent', unit: 1 })],
+      fields: [
+        SERVICE,
+        VERSION,
+        ZONE,
+        required({ name: 'percent', label: 'Percent', unit: 1, range: [0, 100] }),
+      ],
     },
   ],
   [
@@ -46,7 +63,7 @@ export const LEVER_KINDS: ReadonlyMap<string, LeverForm> = new Map<LeverKind, Le
     {
       title: 'Ignore a probe',
       help: 'The probes of the service still run, but do not count. A probe is startup, liveness, readiness or capabilities.<name>. Default: all.',
-      fields: [required(SERVICE), { name: 'probe', label: 'Probe' }],
+      fields: [required(SERVICE), PROBE],
     },
   ],
   [
@@ -56,8 +73,8 @@ export const LEVER_KINDS: ReadonlyMap<string, LeverForm> = new Map<LeverKind, Le
       help: 'Within the window, at most this share of the instances leaves the rotation because of readiness.',
       fields: [
         required(SERVICE),
-        required({ name: 'maxShare', label: 'Largest share, in percent', unit: 0.01 }),
-        required({ name: 'windowMs', label: 'Window, in seconds', unit: 1_000 }),
+        required({ name: 'maxShare', label: 'Largest share, in percent', unit: 0.01, range: [0, 100] }),
+        required({ name: 'windowMs', label: 'Window, in seconds', unit: 1_000, range: [1, 86_400] }),
       ],
     },
   ],
@@ -141,8 +158,16 @@ export function idleWarningOf(lever: LeverData, { services, nodes }: Known): str
   const owner =
     lever.kind === 'ignore-probe' && lever.scope === 'node' ? nodes.find(({ self }) => self) : undefined
   const actsOn = (row: InstanceRow): boolean =>
-    matches(row) && (owner?.id ?? row.instance.node) === row.instance.node
-  if (services.some(({ rows }) => rows.some(actsOn))) return undefined
+    matches(row) &&
+    (owner?.id ?? row.instance.node) === row.instance.node &&
+    !(lever.kind === 'ignore-probe' && isAddedByLever(row.instance))
+  // Of the probes of an instance, other nodes know only those of its capabilities.
+  const capability = /^capabilities\.(.+)/.exec(textOf(lever, 'probe') ?? '')?.[1]
+  const hasProbe = ({ instance }: InstanceRow): boolean =>
+    capability === undefined || Object.hasOwn(instance.capabilities, capability)
+  if (services.some(({ rows }) => rows.some((row) => actsOn(row) && hasProbe(row)))) return undefined
+  if (capability !== undefined && services.some(({ rows }) => rows.some(actsOn)))
+    return `No matching instance has the capability ${capability}, so the lever has no effect. Check its spelling.`
   const cause =
     textOf(lever, 'instance') !== undefined
       ? 'If the process of the instance has restarted, it has a new instance, which this lever does not take out.'
@@ -150,6 +175,22 @@ export function idleWarningOf(lever: LeverData, { services, nodes }: Known): str
         ? 'Check its spelling. It acts on instances that appear later.'
         : 'On this node only, it acts only on the instances that this node has registered.'
   return `The lever matches no instance now, so it has no effect. ${cause}`
+}
+
+/** A warning for `add-instance` with a service or a zone that no node has. The lever acts, but callers may ask for another name. */
+export function unknownNameWarningOf(lever: LeverData, { services, nodes }: Known): string | undefined {
+  if (lever.kind !== 'add-instance') return undefined
+  const [name = '', zone] = [textOf(lever, 'service'), textOf(lever, 'zone')]
+  const isRegistered = ({ instance }: InstanceRow): boolean => !isAddedByLever(instance)
+  const rows = services.find((service) => service.name === name)?.rows
+  // A service that is listed without rows has lost its instances, so its name is right.
+  if (rows === undefined || (rows.length > 0 && !rows.some(isRegistered)))
+    return `No node has a service named ${name} now. Check its spelling, because only lookups of this exact name find the added instance.`
+  const isInZone = (row: InstanceRow): boolean => row.instance.zone === zone && isRegistered(row)
+  if (zone === undefined || nodes.some((node) => node.zone === zone)) return undefined
+  return services.some((service) => service.rows.some(isInZone))
+    ? undefined
+    : `No node and no other instance is in the zone ${zone}. Check its spelling.`
 }
 
 /** `Mail 1.2.0 on post-1 at 10.0.0.7:25`. Undefined if the lever names no instance, or none that is known. */
@@ -176,7 +217,7 @@ export function describeLever(lever: LeverData, { services, nodes }: Known): str
     if (typeof value !== 'number') return []
     return [
       name === 'windowMs'
-        ? `within ${duration(value)}`
+        ? `within ${number(value / 1_000)} s`
         : name === 'maxShare'
           ? `at most ${number(value * 100)} %`
           : `to ${value} %`,

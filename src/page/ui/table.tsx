@@ -204,7 +204,8 @@ function useCurrentRow<Row>(rows: readonly Row[], keyOf: (row: Row) => string) {
   const element = useRef<HTMLDivElement>(null)
   const [chosen, setChosen] = useState<{ readonly key: string; readonly at: number }>()
   const isMoving = useRef(false)
-  const hadFocus = element.current?.lastElementChild?.contains(document.activeElement) === true
+  const focused = document.activeElement
+  const hadFocus = element.current?.lastElementChild?.contains(focused) === true
   const clamp = (at: number): number => Math.max(0, Math.min(at, rows.length - 1))
   const found = useMemo(
     () => (chosen ? rows.findIndex((row) => keyOf(row) === chosen.key) : 0),
@@ -218,7 +219,11 @@ function useCurrentRow<Row>(rows: readonly Row[], keyOf: (row: Row) => string) {
   useLayoutEffect(() => {
     const isLost = hadFocus && document.activeElement === document.body
     if (!isMoving.current && !isLost) return
-    const link = element.current?.querySelector<HTMLElement>(`[aria-rowindex="${current + 2}"] a`)
+    // The browser takes the focus from an element whose row moves.
+    const link =
+      !isMoving.current && focused?.isConnected === true
+        ? (focused as HTMLElement)
+        : element.current?.querySelector<HTMLElement>(`[aria-rowindex="${current + 2}"] a`)
     link?.focus({ preventScroll: true })
     if (isMoving.current) link?.closest('[role=row]')?.scrollIntoView({ block: 'nearest' })
     isMoving.current = false

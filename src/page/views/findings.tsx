@@ -1,10 +1,11 @@
-import type { VNode } from 'preact'
-import { useEffect } from 'preact/hooks'
+import { Fragment, type VNode } from 'preact'
+import { useEffect, useState } from 'preact/hooks'
 import type { Finding } from '../../registry/operations/doctor/types.ts'
 import { duration, nodeLabel, number, timeOfDay, type Tone } from '../data/format.ts'
 import { clock } from '../ui/clock.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Facts, NodeLink, ServiceLink, Tag } from '../ui/parts.tsx'
+import { useKeptFocus } from '../ui/use-kept-focus.ts'
 
 /** A view that opens uses an examination of this age, and does not ask all nodes again. */
 const MAX_AGE_MS = 30_000
@@ -56,58 +57,78 @@ export function DoctorNote(): VNode | undefined {
   return <p class="banner warn">{notes[doubt]}</p>
 }
 
-/** Findings in their order of gravity. Each opens to its evidence, cause and advice. The first is open. */
-export function Findings({ findings }: { readonly findings: readonly Finding[] }): VNode {
-  const { nodes } = usePage()
-  const linkTo = (id: string): VNode => (
-    <>
-      <NodeLink id={id} name={nodeLabel(id, nodes.find((node) => node.id === id)?.name ?? '')} />{' '}
-    </>
+/** Tells findings apart from one examination to the next. Their texts cannot, because they have times and counts. */
+function keysOf(findings: readonly Finding[]): string[] {
+  const subjects = findings.map(({ code, service, nodes }) =>
+    JSON.stringify([code, service, nodes.toSorted()]),
   )
+  return subjects.map(
+    (subject, at) => `${subject} ${subjects.slice(0, at).filter((each) => each === subject).length}`,
+  )
+}
+
+/** Findings in their order of gravity. Each opens to its evidence, cause and advice. */
+export function Findings({ findings }: { readonly findings: readonly Finding[] }): VNode {
+  useKeptFocus('.finding')
+  const shown = findings.slice(0, MAX_FINDINGS)
+  const keys = keysOf(shown)
   return (
     <>
-      {findings
-        .slice(0, MAX_FINDINGS)
-        .map(({ code, severity, summary, evidence, cause, advice, nodes: ids, service, runbook }, at) => (
-          <details class="finding" open={at === 0}>
-            <summary>
-              <Tag tone={TONES[severity]}>{severity}</Tag> <bdi>{summary}</bdi>
-            </summary>
-            <Facts
-              facts={[
-                [
-                  'Evidence',
-                  <ul>
-                    {evidence.map((line) => (
-                      <li>
-                        <bdi>{line}</bdi>
-                      </li>
-                    ))}
-                  </ul>,
-                ],
-                ['Likely cause', cause],
-                ['What to do', advice],
-                ['Service', service && <ServiceLink name={service} />],
-                [
-                  'Nodes',
-                  ids.length === 0 ? undefined : (
-                    <>
-                      {ids.slice(0, MAX_NODE_LINKS).map(linkTo)}
-                      {ids.length > MAX_NODE_LINKS && `and ${number(ids.length - MAX_NODE_LINKS)} more`}
-                    </>
-                  ),
-                ],
-                ['Runbook', runbook && <code>docs/runbooks/{runbook}.md</code>],
-                ['Code', <code>{code}</code>],
-              ]}
-            />
-          </details>
-        ))}
+      {shown.map((finding, at) => (
+        <FindingItem key={keys[at]} finding={finding} isFirst={at === 0} />
+      ))}
       {findings.length > MAX_FINDINGS && (
         <p class="soft">
           The command <code>rollcall doctor</code> lists {number(findings.length - MAX_FINDINGS)} more.
         </p>
       )}
     </>
+  )
+}
+
+/** A finding that appears at the top is open. After that, only the user opens or closes it. */
+function FindingItem({ finding, isFirst }: { readonly finding: Finding; readonly isFirst: boolean }): VNode {
+  const { code, severity, summary, evidence, cause, advice, nodes: ids, service, runbook } = finding
+  const { nodes } = usePage()
+  const [startsOpen] = useState(isFirst)
+  const linkTo = (id: string): VNode => (
+    <Fragment key={id}>
+      <NodeLink id={id} name={nodeLabel(id, nodes.find((node) => node.id === id)?.name ?? '')} />{' '}
+    </Fragment>
+  )
+  return (
+    <details class="finding" open={startsOpen}>
+      <summary>
+        <Tag tone={TONES[severity]}>{severity}</Tag> <bdi>{summary}</bdi>
+      </summary>
+      <Facts
+        facts={[
+          [
+            'Evidence',
+            <ul>
+              {evidence.map((line) => (
+                <li>
+                  <bdi>{line}</bdi>
+                </li>
+              ))}
+            </ul>,
+          ],
+          ['Likely cause', cause],
+          ['What to do', advice],
+          ['Service', service && <ServiceLink name={service} />],
+          [
+            'Nodes',
+            ids.length === 0 ? undefined : (
+              <>
+                {ids.slice(0, MAX_NODE_LINKS).map(linkTo)}
+                {ids.length > MAX_NODE_LINKS && `and ${number(ids.length - MAX_NODE_LINKS)} more`}
+              </>
+            ),
+          ],
+          ['Runbook', runbook && <code>docs/runbooks/{runbook}.md</code>],
+          ['Code', <code>{code}</code>],
+        ]}
+      />
+    </details>
   )
 }

@@ -1,6 +1,5 @@
 import type { VNode } from 'preact'
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks'
-import type { CallOptions } from '../../registry/api/types.ts'
 import {
   compareVersions,
   GRAVITY,
@@ -9,7 +8,8 @@ import {
   toneOfState,
   type InstanceRow,
 } from '../data/catalog.ts'
-import { filterRows, isFiltering, searchIn, type Filter } from '../data/filter.ts'
+import { describeCalls, describeCapabilities, describeMarks, shortIdOf } from '../data/describe-instance.ts'
+import { FILTER_FIELDS, filterRows, isFiltering, searchIn, type Filter, type NoteOf } from '../data/filter.ts'
 import { compareText, counted, dayAndTime, number } from '../data/format.ts'
 import { hrefOf } from '../data/route.ts'
 import { FilterBar } from '../ui/filter-bar.tsx'
@@ -69,6 +69,11 @@ const COLUMNS: readonly Column<InstanceRow>[] = [
   },
 ]
 
+/** A column that a view adds, with the text that the filter finds in it. */
+export interface NoteColumn extends Column<InstanceRow> {
+  readonly noteOf: NoteOf
+}
+
 /** The instances of a service or of a node, with their filter, and the details of the chosen one. */
 export function Instances({
   rows,
@@ -78,7 +83,7 @@ export function Instances({
 }: {
   readonly rows: readonly InstanceRow[]
   readonly first: Column<InstanceRow>
-  readonly last?: Column<InstanceRow> | undefined
+  readonly last?: NoteColumn | undefined
   readonly empty: string
 }): VNode {
   const {
@@ -88,16 +93,23 @@ export function Instances({
   const columns = useMemo(() => [first, ...COLUMNS, ...(last ? [last] : [])], [first, last])
   const sort = useSort('State')
   const ordered = useMemo(() => sorted(rows.toSorted(first.compare), columns, sort), [rows, columns, sort])
-  const shown = useMemo(() => searchIn(ordered, filterRows), [ordered])(params)
+  const apply = (some: readonly InstanceRow[], filter: Filter): readonly InstanceRow[] =>
+    filterRows(some, filter, last?.noteOf)
+  const shown = useMemo(() => searchIn(ordered, apply), [ordered, last])(params)
   const chosen = params['instance']
-  const chosenRow = useMemo(() => rows.find(({ instance }) => instance.id === chosen), [rows, chosen])
-  const isChoiceShown = (filter: Filter): boolean =>
-    chosenRow !== undefined && filterRows([chosenRow], filter).length > 0
-  // If the chosen instance leaves the table by itself, no other one takes its place under the button that takes it out.
-  const detailed = chosen === undefined ? shown[0] : isChoiceShown(params) ? chosenRow : undefined
+  const firstId = useFirstId(shown, params)
+  const detailedId = chosen ?? firstId
+  const detailedRow = useMemo(
+    () => rows.find(({ instance }) => instance.id === detailedId),
+    [rows, detailedId],
+  )
+  const isShown = (filter: Filter): boolean =>
+    detailedRow !== undefined && apply([detailedRow], filter).length > 0
+  // If the instance leaves the table by itself, no other one takes its place under the button that takes it out.
+  const detailed = isShown(params) ? detailedRow : undefined
   const changeFilter = (changes: Filter): void =>
-    setParams(isChoiceShown({ ...params, ...changes }) ? changes : { ...changes, instance: '' })
-  const isGone = chosenRow === undefined
+    setParams(isShown({ ...params, ...changes }) ? changes : { ...changes, instance: '' })
+  const isGone = detailedRow === undefined
   const details = useMemo(
     () => <Details row={detailed} chosen={chosen} isGone={isGone} />,
     [detailed, chosen, isGone],
@@ -108,7 +120,7 @@ export function Instances({
         {rows.length > 0 && (
           <FilterBar
             rows={rows}
-            hint="version, node, address"
+            hint="node, address, id, metadata…"
             onChange={changeFilter}
             result={`${isFiltering(params) ? `${number(shown.length)} of ` : ''}${counted(rows.length, 'instance')}`}
           />
@@ -123,9 +135,18 @@ export function Instances({
           empty={rows.length > 0 ? 'No instance matches the filter. Change it, or clear it.' : empty}
         />
       </Panel>
-      {(detailed ?? chosen) !== undefined && details}
+      {detailedId !== undefined && details}
     </>
   )
+}
+
+/** The instance that came first under this filter. It stays the same when the rows move, until the user changes the filter. */
+function useFirstId(shown: readonly InstanceRow[], filter: Filter): string | undefined {
+  const first = useMemo(
+    (): { id?: string | undefined } => ({}),
+    FILTER_FIELDS.map((field) => filter[field]),
+  )
+  return (first.id ??= shown[0]?.instance.id)
 }
 
 function DetailLink({ row, text }: { readonly row: InstanceRow; readonly text: string }): VNode {
@@ -135,11 +156,11 @@ function DetailLink({ row, text }: { readonly row: InstanceRow; readonly text: s
 
 /** Instances of one node may differ in nothing but their ids. So one without an address shows the ends of its node's id and its own. */
 function Address({ row: { instance } }: { readonly row: InstanceRow }): VNode {
-  const { address, node, id } = instance
+  const { address, id } = instance
   if (address !== undefined) return <Copyable text={address} what="the address" />
   return (
     <span class="soft" title={id}>
-      no address, id {`…${node.slice(-6)}/…${id.slice(id.lastIndexOf('/'))}`}
+      no address, id {shortIdOf(id)}
     </span>
   )
 }
@@ -182,9 +203,6 @@ function State({ row }: { readonly row: InstanceRow }): VNode {
   )
 }
 
-const describeCalls = ({ timeoutMs, retry }: CallOptions): string =>
-  `timeout ${number(timeoutMs)} ms, ${retry.limit === 0 ? 'no retry' : `retry ${retry.limit} × after ${number(retry.afterMs)} ms`}`
-
 /** Everything about one instance. It scrolls into view when the user chooses another. */
 function Details({
   row,
@@ -206,7 +224,7 @@ function Details({
         <Panel title="Instance">
           <Empty>
             {isGone
-              ? 'The chosen instance is gone.'
+              ? 'The chosen instance is gone. Choose a row.'
               : 'The chosen instance does not match the filter. Choose a row, or change the filter.'}
           </Empty>
         </Panel>
@@ -214,7 +232,6 @@ function Details({
     )
   const { instance } = row
   const functions = Object.entries(instance.functions)
-  const capabilities = Object.entries(instance.capabilities).map(([name, state]) => `${name}: ${state}`)
   const metadata = JSON.stringify(instance.metadata, undefined, 2)
   const lever = hrefOf('levers', '', {
     kind: 'out-of-service',
@@ -248,12 +265,12 @@ function Details({
                   <NodeLink id={instance.node} name={row.nodeName} />
                 ),
               ],
-              ['Levers', instance.levers?.map(({ kind, reason }) => `${kind} (${reason})`).join(', ')],
+              ['Levers', describeMarks(instance)],
               ['State', <State row={row} />],
               ['Address', instance.address && <Copyable text={instance.address} what="the address" />],
               ['Zone', instance.zone],
               ['Weight', instance.weight],
-              ['Capabilities', capabilities.join(', ') || undefined],
+              ['Capabilities', describeCapabilities(instance)],
               ['Registered', dayAndTime(instance.registeredAt) || undefined],
               ['Id', <Copyable text={instance.id} what="the id of the instance" />],
             ]}

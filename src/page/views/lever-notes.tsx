@@ -3,7 +3,13 @@ import { useMemo } from 'preact/hooks'
 import type { Lever } from '../../registry/api/levers.ts'
 import type { InstanceRow } from '../data/catalog.ts'
 import { nodeLabel, sentence } from '../data/format.ts'
-import { describeLever, idleWarningOf, textOf, type LeverData } from '../data/lever-kinds.ts'
+import {
+  describeLever,
+  idleWarningOf,
+  textOf,
+  unknownNameWarningOf,
+  type LeverData,
+} from '../data/lever-kinds.ts'
 import { hrefOf } from '../data/route.ts'
 import { usePage } from '../ui/page-context.ts'
 
@@ -17,6 +23,13 @@ export function Description({ lever }: { readonly lever: LeverData }): VNode {
 export function useIdleWarning(lever: LeverData): string | undefined {
   const { services, nodes } = usePage()
   return useMemo(() => idleWarningOf(lever, { services, nodes }), [lever, services, nodes])
+}
+
+/** See `unknownNameWarningOf`. It follows the cluster. */
+export function UnknownName({ lever }: { readonly lever: LeverData }): VNode | undefined {
+  const { services, nodes } = usePage()
+  const warning = useMemo(() => unknownNameWarningOf(lever, { services, nodes }), [lever, services, nodes])
+  return warning === undefined ? undefined : <p class="banner warn">{warning}</p>
 }
 
 /** Says which levers name a service, or act on its instances. */

@@ -4,17 +4,10 @@ import type { Lever, LeverAuthor } from '../../registry/api/levers.ts'
 import { OBEDIENCE_SURVEY_MS, obedienceOf } from '../../registry/api/obedience.ts'
 import type { Examination } from '../../registry/operations/doctor/types.ts'
 import { duration, nodeLabel, sentence, timeOfDay } from '../data/format.ts'
-import {
-  impactOf,
-  isForCluster,
-  LEVER_KINDS,
-  specOf,
-  textOf,
-  whereOf,
-  type LeverData,
-} from '../data/lever-kinds.ts'
+import { withLabel } from '../data/lever-form.ts'
+import { impactOf, isForCluster, textOf, whereOf } from '../data/lever-kinds.ts'
 import { fingerprintOf } from '../data/node-health.ts'
-import { isTokenRefused, messageOf } from '../data/read-error.ts'
+import { isTokenRefused, messageOf, ReadError } from '../data/read-error.ts'
 import type { Params } from '../data/route.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Empty, Facts, Panel, ViewTitle } from '../ui/parts.tsx'
@@ -22,13 +15,8 @@ import { Question, type Action } from '../ui/question.tsx'
 import { TokenForm } from '../ui/token-form.tsx'
 import { useKeptFocus } from '../ui/use-kept-focus.ts'
 import { useRead, type Reading } from '../ui/use-read.ts'
-import { Description, useIdleWarning } from './lever-notes.tsx'
-
-const MINUTES = [5, 15, 30, 60, 240]
-const DEFAULT_MINUTES = '15'
-
-/** A lever that the form has prepared. */
-type Draft = LeverData & { readonly reason: string; readonly forMs: number }
+import { LeverForm, type Draft } from './lever-form.tsx'
+import { Description, UnknownName, useIdleWarning } from './lever-notes.tsx'
 
 /** What the last request has done. A note with `lever` is true only while that lever is in force. */
 interface Note {
@@ -118,11 +106,13 @@ export function LeversView(): VNode {
       question: `Pull this lever ${whereOf(draft)}?`,
       details: (latest) => <Review draft={draft} survey={latest} />,
       answer: 'Pull the lever',
-      run: async () => ({
-        text: 'The lever is pulled.',
-        lever: (await api.pull(draft, adminToken)).id,
-        form: route.params,
-      }),
+      run: async () => {
+        const { id } = await api.pull(draft, adminToken).catch((error: unknown) => {
+          if (!(error instanceof ReadError)) throw error
+          throw new ReadError(error.status, withLabel(draft.kind, error.message), error.code)
+        })
+        return { text: 'The lever is pulled.', lever: id, form: route.params }
+      },
     })
   const release = (lever: Lever): void =>
     ask({
@@ -161,6 +151,7 @@ export function LeversView(): VNode {
                     </button>
                   )}
                   <IdleWarning lever={lever} />
+                  <UnknownName lever={lever} />
                   {isForCluster(lever) && <Obeying author={lever.by.id} survey={survey} />}
                 </li>
               ))}
@@ -232,6 +223,7 @@ function Review({ draft, survey }: { readonly draft: Draft; readonly survey: Rea
       ) : (
         <p class="banner warn">{warning}</p>
       )}
+      <UnknownName lever={draft} />
       {warning === undefined && textOf(draft, 'instance') !== undefined && (
         <p class="soft">If the process of this instance restarts, it gets calls again.</p>
       )}
@@ -263,78 +255,5 @@ function LeverText({ lever }: { readonly lever: Lever }): VNode {
         {duration(left)}, <bdi>{earlyEndOf(by)}</bdi>.
       </p>
     </div>
-  )
-}
-
-/** Its values are parameters of the address, so a link can prepare a lever. Only a person can pull it. */
-function LeverForm({ onReview }: { readonly onReview: (draft: Draft) => void }): VNode {
-  const {
-    route: { params },
-    setParams,
-  } = usePage()
-  const { kind = 'out-of-service', reason = '', minutes = DEFAULT_MINUTES, scope = 'cluster' } = params
-  const bind = (name: string, value = params[name] ?? '') => ({
-    value,
-    onInput: ({ currentTarget }: { readonly currentTarget: { readonly value: string } }) =>
-      setParams({ [name]: currentTarget.value }),
-  })
-  const submit = (event: Event): void => {
-    event.preventDefault()
-    onReview({ ...specOf(kind, params), scope, reason, forMs: Number(minutes) * 60_000 })
-  }
-  return (
-    <form class="lever" onSubmit={submit}>
-      <label class="whole">
-        Lever
-        <select aria-label="Lever" required {...bind('kind', kind)}>
-          {[...LEVER_KINDS].map(([value, { title }]) => (
-            <option value={value}>{title}</option>
-          ))}
-        </select>
-      </label>
-      <p class="whole soft">{LEVER_KINDS.get(kind)?.help}</p>
-      {LEVER_KINDS.get(kind)?.fields.map(({ name, label, isRequired, unit }) => (
-        <label key={name}>
-          {label}
-          {!isRequired && ' (optional)'}
-          <input
-            type="text"
-            autocomplete="off"
-            spellcheck={false}
-            required={isRequired}
-            {...(unit !== undefined && {
-              inputMode: 'decimal',
-              pattern: '\\d+(\\.\\d+)?',
-              title: 'A number',
-            })}
-            {...bind(name)}
-          />
-        </label>
-      ))}
-      <label class="whole">
-        Reason, for the audit log
-        <input type="text" required {...bind('reason')} />
-      </label>
-      <label>
-        Ends after
-        <select aria-label="Ends after" required {...bind('minutes', minutes)}>
-          {MINUTES.map((each) => (
-            <option value={each}>{duration(each * 60_000)}</option>
-          ))}
-        </select>
-      </label>
-      <label>
-        Where
-        <select aria-label="Where" required {...bind('scope', scope)}>
-          <option value="cluster">the cluster</option>
-          <option value="node">this node only</option>
-        </select>
-      </label>
-      <p class="whole">
-        <button type="submit" class="primary">
-          Review…
-        </button>
-      </p>
-    </form>
   )
 }

@@ -63,7 +63,7 @@ function KnownNode({ node }: { readonly node: NodeInfo }): VNode {
                 'Addresses',
                 addresses.length === 0
                   ? 'none'
-                  : addresses.map((address) => <Copyable text={address} what="the address" />),
+                  : addresses.map((address) => <Copyable key={address} text={address} what="the address" />),
               ],
               ['Zone', zone],
               ['Library', library],

@@ -2,9 +2,9 @@ import type { VNode } from 'preact'
 import { useMemo } from 'preact/hooks'
 import type { NodeInfo } from '../../tracker/types.ts'
 import { compareVersions, GRAVITY } from '../data/catalog.ts'
-import { wordMatcher } from '../data/filter.ts'
 import { compareText, counted, duration, nodeLabel, number } from '../data/format.ts'
 import { healthOfNode, type Belief } from '../data/node-health.ts'
+import { wordMatcher } from '../data/words.ts'
 import { FilterBar } from '../ui/filter-bar.tsx'
 import { usePage } from '../ui/page-context.ts'
 import { Copyable, NodeLink, Tag, ViewTitle } from '../ui/parts.tsx'
@@ -29,6 +29,7 @@ export function useFreshNodes(): void {
   })
 }
 
+const silenceOf = ({ self, silentMs }: NodeInfo): string => (self ? 'this node' : duration(silentMs))
 const byName = (a: NodeInfo, b: NodeInfo): number => compareText(a.name, b.name)
 
 const COLUMNS: readonly Column<NodeInfo>[] = [
@@ -50,7 +51,7 @@ const COLUMNS: readonly Column<NodeInfo>[] = [
     title: 'Silent',
     width: '1.1fr',
     narrow: '5.5rem',
-    cell: ({ self, silentMs }) => (self ? 'this node' : duration(silentMs)),
+    cell: silenceOf,
     compare: (a, b) => a.silentMs - b.silentMs,
   },
   {
@@ -89,15 +90,17 @@ export function NodesView(): VNode {
     const hasWords = wordMatcher(q)
     return ordered.filter((node) =>
       hasWords(
+        [nodeLabel(node.id, node.name)],
         [
-          node.name,
           node.id,
           node.status,
           healthOfNode(node).text,
+          silenceOf(node),
           node.zone,
+          number(node.entries),
           node.library,
           ...node.addresses,
-        ].join(' '),
+        ],
       ),
     )
   }, [ordered, q])

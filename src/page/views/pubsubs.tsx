@@ -2,10 +2,10 @@ import type { VNode } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { noteOn, PARTIAL_SUMS, waysOf } from '../../registry/api/describe-member.ts'
 import type { PubSubMember, PubSubStatus } from '../../registry/operations/doctor/types.ts'
-import { wordMatcher } from '../data/filter.ts'
 import { counted, duration, nodeLabel, number, timeOfDay } from '../data/format.ts'
 import { fingerprintOf } from '../data/node-health.ts'
 import { hrefOf } from '../data/route.ts'
+import { wordMatcher } from '../data/words.ts'
 import { FilterBar } from '../ui/filter-bar.tsx'
 import { usePage } from '../ui/page-context.ts'
 import { Empty, Link, NodeLink, Panel, Tag, ViewTitle } from '../ui/parts.tsx'
@@ -17,6 +17,7 @@ type Member = PubSubMember & { readonly name: string }
 type Pair = PubSubMember['senders'][number] & { readonly from: string; readonly to: Member }
 
 const figure = (value: number | null): string => (value === null ? '?' : number(value))
+const age = (ms: number | null): string => (ms === null ? '?' : duration(ms))
 const loss = (count: number | null): VNode | string =>
   count === null || count === 0 ? figure(count) : <Tag tone="bad">{number(count)}</Tag>
 const linkTo = ({ node, nodeName }: Member): VNode => <NodeLink id={node} name={nodeLabel(node, nodeName)} />
@@ -24,7 +25,7 @@ const linkTo = ({ node, nodeName }: Member): VNode => <NodeLink id={node} name={
 const FIGURES: readonly Column<Figures>[] = [
   { title: 'Waiting', width: '1fr', cell: ({ waiting }) => figure(waiting) },
   { title: 'Bytes', width: '1.2fr', cell: ({ waitingBytes }) => figure(waitingBytes) },
-  { title: 'Oldest', width: '1fr', cell: ({ behindMs }) => (behindMs === null ? '?' : duration(behindMs)) },
+  { title: 'Oldest', width: '1fr', cell: ({ behindMs }) => age(behindMs) },
   { title: 'Dropped', width: '1.2fr', narrow: '1.2fr', cell: ({ dropped }) => loss(dropped) },
 ]
 
@@ -61,6 +62,15 @@ const PAIRS: readonly Column<Pair>[] = [
   { title: 'To', width: '2fr', narrow: '1fr', cell: ({ to }) => linkTo(to) },
   ...FIGURES,
   { title: 'Way', width: '1fr', narrow: '1fr', cell: ({ way }) => way ?? 'none' },
+]
+
+/** What the filter searches beside the names. */
+const valuesOf = (member: Member): string[] => [
+  member.node,
+  ...[member.waiting, member.waitingBytes, member.dropped, member.lost].map(figure),
+  age(member.behindMs),
+  waysOf(member),
+  noteOn(member),
 ]
 
 const rankOf = ({ behind, dropped, lost }: Member): number =>
@@ -108,7 +118,7 @@ function Answer({
     const names = new Map(all.map(({ node, nodeName }) => [node, nodeName]))
     const hasWords = wordMatcher(q)
     const found = all
-      .filter((member) => hasWords([member.name, member.nodeName, member.node, noteOn(member)].join(' ')))
+      .filter((member) => hasWords([member.name, nodeLabel(member.node, member.nodeName)], valuesOf(member)))
       .sort((a, b) => rankOf(b) - rankOf(a))
     const pairsOf = (to: Member): Pair[] =>
       to.senders

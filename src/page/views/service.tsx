@@ -2,13 +2,12 @@ import type { VNode } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import type { Explanation } from '../../registry/api/lookups.ts'
 import type { InstanceRow } from '../data/catalog.ts'
-import { counted, number } from '../data/format.ts'
+import { counted, number, timeOfDay } from '../data/format.ts'
 import { hrefOf } from '../data/route.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Copy, Panel, Tag, ViewTitle } from '../ui/parts.tsx'
-import type { Column } from '../ui/table.tsx'
 import { useRead, type Reading } from '../ui/use-read.ts'
-import { BY_NODE, Instances } from './instances.tsx'
+import { BY_NODE, Instances, type NoteColumn } from './instances.tsx'
 import { LeverNotes } from './lever-notes.tsx'
 import { Health, StatesBar, VersionsBar } from './services.tsx'
 import { Timeline } from './timeline.tsx'
@@ -19,6 +18,14 @@ const MAX_FOLLOWED_INSTANCES = 100
 const MAX_EXAMPLES = 8
 const NO_ROWS: readonly InstanceRow[] = []
 
+/** What a lookup returns, and the situation of the service in which the page asked. */
+interface Answer {
+  readonly explanations: readonly Explanation[]
+  readonly situation: string
+  /** Ms since the epoch. */
+  readonly at: number
+}
+
 /** One service: its instances, what a lookup returns, and its last hour. */
 export function ServiceView({ name }: { readonly name: string }): VNode {
   const { api, services, status, route } = usePage()
@@ -28,16 +35,24 @@ export function ServiceView({ name }: { readonly name: string }): VNode {
   const requirement = route.params['requirement']?.trim() ?? ''
   const [asked, setAsked] = useState(0)
   const isFollowed = rows.length <= MAX_FOLLOWED_INSTANCES
-  const explained = useRead(() => api.explain(name, requirement === '' ? {} : { version: requirement }), {
-    key: isFollowed || asked > 0 || requirement !== '' ? requirement : undefined,
-    revision: isFollowed ? `${asked} ${revision} ${status.levers.join()}` : asked,
+  const situation = [revision, status.frozen, status.isolated].join()
+  const explain = async (): Promise<Answer> => ({
+    explanations: await api.explain(name, requirement === '' ? {} : { version: requirement }),
+    situation,
+    at: Date.now(),
   })
+  const explained = useRead(explain, {
+    key: isFollowed || asked > 0 || requirement !== '' ? requirement : undefined,
+    revision: isFollowed ? `${asked} ${situation} ${status.levers.join()}` : asked,
+  })
+  const answer = explained.value
+  const isOld = !isFollowed && answer !== undefined && answer.situation !== situation
   // Preact does not render an element again that is the same object.
   const [statesBar, versionsBar] = useMemo(
     () => [<StatesBar rows={rows} />, <VersionsBar rows={rows} />],
     [rows],
   )
-  const verdicts = useMemo(() => explained.value && verdictColumn(explained.value), [explained.value])
+  const verdicts = useMemo(() => answer && verdictColumn(answer.explanations, isOld), [answer, isOld])
   return (
     <>
       <ViewTitle title={name}>
@@ -67,9 +82,9 @@ export function ServiceView({ name }: { readonly name: string }): VNode {
       <div class="columns">
         <Panel title="What a lookup returns">
           <RequirementForm onAsk={() => setAsked(asked + 1)} />
-          <Verdicts explained={explained} isFollowed={isFollowed} />
+          <Verdicts explained={explained} isFollowed={isFollowed} isOld={isOld} />
         </Panel>
-        <Timeline service={name} revision={revision} />
+        <Timeline service={name} rows={rows} revision={revision} />
       </div>
     </>
   )
@@ -117,30 +132,44 @@ function RequirementForm({ onAsk }: { readonly onAsk: () => void }): VNode {
 
 const Verdict = ({
   explanation: { returned, reason, text },
+  isOld,
 }: {
   readonly explanation: Explanation
-}): VNode => (
-  <span title={text}>
-    <Tag tone={returned ? 'good' : 'neutral'}>{reason}</Tag>
-  </span>
-)
+  readonly isOld: boolean
+}): VNode =>
+  isOld ? (
+    <span class="soft" title={`Out of date: ${text}`}>
+      old: {reason}
+    </span>
+  ) : (
+    <span title={text}>
+      <Tag tone={returned ? 'good' : 'neutral'}>{reason}</Tag>
+    </span>
+  )
 
-function verdictColumn(explanations: readonly Explanation[]): Column<InstanceRow> {
+function verdictColumn(explanations: readonly Explanation[], isOld: boolean): NoteColumn {
   const byId = new Map(explanations.map((each) => [each.instance?.id, each]))
   const cell = ({ instance }: InstanceRow): VNode | undefined => {
     const explanation = byId.get(instance.id)
-    return explanation && <Verdict explanation={explanation} />
+    return explanation && <Verdict explanation={explanation} isOld={isOld} />
   }
-  return { title: 'Lookup', width: '1.4fr', cell }
+  const noteOf = ({ instance }: InstanceRow): string | undefined => {
+    const reason = byId.get(instance.id)?.reason
+    return isOld && reason !== undefined ? `old: ${reason}` : reason
+  }
+  return { title: 'Lookup', width: '1.8fr', cell, noteOf }
 }
 
 function Verdicts({
-  explained: { value, error },
+  explained: { value: answer, error },
   isFollowed,
+  isOld,
 }: {
-  readonly explained: Reading<readonly Explanation[]>
+  readonly explained: Reading<Answer>
   readonly isFollowed: boolean
+  readonly isOld: boolean
 }): VNode {
+  const value = answer?.explanations
   const groups = useMemo(() => {
     const byKind = new Map<string, { readonly example: Explanation; count: number }>()
     for (const example of value ?? []) {
@@ -157,17 +186,25 @@ function Verdicts({
       ? ''
       : value.length === 0
         ? 'No instance of this service is known.'
-        : `A lookup on this node can return ${number(returned)} of ${counted(value.length, 'instance')}.`
+        : `A lookup on this node ${isOld ? 'could' : 'can'} return ${number(returned)} of ${counted(value.length, 'instance')}.`
   return (
     <>
       <p id="explain-summary" role="status" class={error && 'error'}>
         {error ?? summary}
       </p>
-      {!isFollowed && <p class="soft">This service is large. Press Explain for the current answer.</p>}
+      {isOld && answer ? (
+        <p class="banner warn">
+          This answer is old: the service has changed since {timeOfDay(answer.at)}. Press Explain again.
+        </p>
+      ) : (
+        !isFollowed && (
+          <p class="soft">This service is large, so the page asks only when you press Explain.</p>
+        )
+      )}
       <ul class="lines" id="explanations">
         {groups.slice(0, MAX_EXAMPLES).map(({ example, count }) => (
           <li>
-            <Verdict explanation={example} />
+            <Verdict explanation={example} isOld={isOld} />
             <span>
               <bdi>{example.text}</bdi>
               {count > 1 && <span class="soft"> (and {number(count - 1)} more)</span>}

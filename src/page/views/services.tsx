@@ -83,7 +83,7 @@ export function ServicesView(): VNode {
       <div class="panel">
         <FilterBar
           rows={rows}
-          hint="name, version, node, address"
+          hint="name, node, address, id, metadata…"
           result={`${size}${isFiltering(params) ? ' found' : ''}`}
         />
         <Table

@@ -35,13 +35,13 @@ describePage('the page acts on what its filter shows', (fixture) => {
     expect(driver.problems).toEqual([])
   })
 
-  test('the panel has the first row, under every filter and order, and in the view of a node', async () => {
+  test('the panel begins with the first row, under every filter and order, and in the view of a node', async () => {
     const { hub, other } = fixture()
     const broken = hub.register({ ...MAIL, state: 'unready', zone: 'us' }).instance.id
     const newer = other.register({ ...MAIL, version: '2.0.0', zone: 'eu', address: 'b:2' }).instance.id
     const search = other.register({ ...MAIL, name: 'Search' }).instance.id
     const driver = await fixture().open({ hash: '#/services/Mail' })
-    for (const query of ['state=ready', 'version=2.0.0', 'zone=eu', 'node=other', 'q=b:2', 'sort=-version']) {
+    for (const query of ['state=ready', 'version=2.0.0', 'zone=eu', 'node=other', 'q=b:2']) {
       await driver.go('#/services/Mail', 'Mail')
       await expectTargets(driver, broken)
       await driver.go(`#/services/Mail?${query}`, 'Mail')
@@ -53,6 +53,8 @@ describePage('the page acts on what its filter shows', (fixture) => {
     expect(await driver.panel('Instance')).toBe('')
     await driver.go('#/nodes/id-other?q=search', 'other')
     await expectTargets(driver, search)
+    await driver.go('#/services/Mail?sort=-version', 'Mail')
+    await expectTargets(driver, newer)
   })
 
   test('a choice lasts while the filter shows it, and no instance takes its place by itself', async () => {

@@ -135,8 +135,8 @@ describePage('the page helps in an incident', (fixture) => {
     await fixture().restart({ adminToken: 'right' })
     const driver = await fixture().open({ hash: '#/levers' })
     await driver.enter('Admin token', 'right')
-    const pull = async (kind: string, percent = 10): Promise<void> => {
-      const values = `service=Mail&version=1.0.0&address=a:1&percent=${percent}&maxShare=30&windowMs=60`
+    const pull = async (kind: string, address = 'a:1'): Promise<void> => {
+      const values = `service=Mail&version=1.0.0&address=${address}&percent=10&maxShare=30&windowMs=60`
       await driver.go(`#/levers?reason=${kind}&${values}`, 'Levers')
       await waitFor(async () => expect(await driver.page.getByLabel('Reason').inputValue()).toBe(kind))
       await driver.page.getByLabel('Lever', { exact: true }).selectOption(kind)
@@ -156,8 +156,8 @@ describePage('the page helps in an incident', (fixture) => {
       await waitFor(async () => expect(await driver.text('dialog')).toBe(''))
     }
     expect(hub.levers.list()).toMatchObject(expected)
-    await pull('shift', 200)
-    await waitFor(async () => expect(await driver.text('dialog [role=alert]')).toContain('200'))
+    await pull('add-instance', 'a:0')
+    await waitFor(async () => expect(await driver.text('dialog [role=alert]')).toContain('a:0'))
     // The token is right, so the page keeps it.
     await driver.page.keyboard.press('Escape')
     hub.reload({ administrators: [] })

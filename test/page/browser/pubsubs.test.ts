@@ -39,6 +39,8 @@ describePage('the page shows the pubsubs', (fixture) => {
     )
     await driver.enter('Filter', 'behind')
     await waitFor(async () => expect(await driver.names('Members')).toHaveLength(1))
+    await driver.enter('Filter', 'by stream 0.0 s')
+    await waitFor(async () => expect(await driver.names('Members')).toHaveLength(2))
     expect(driver.problems).toEqual([])
   })
 

@@ -43,8 +43,8 @@ describePage('the page shows the current data', (fixture) => {
     await driver.click('link', 'Events')
     await waitFor(async () =>
       expect((await driver.text('#events li > span')).split('\n').slice(0, 2)).toEqual([
-        'service_down Mail 1.10.0 on other, unregistered',
-        'service_changed Mail 1.2.0 on other: state ready → unready, reason none → update',
+        'service_down Mail 1.10.0 on other, unregistered (instance …-other/…/4)',
+        'service_changed Mail 1.2.0 on other: state ready → unready, reason none → update (instance …-other/…/2)',
       ]),
     )
     await fixture().crashOther()
