@@ -1,10 +1,12 @@
+import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import type { Server } from 'node:http'
-import { createServer, isIP, type AddressInfo, type Server as Listener } from 'node:net'
+import { createServer, isIP, SocketAddress, type AddressInfo, type Server as Listener } from 'node:net'
 import { adoptingServer } from '../base/adopting-server.ts'
 import { http } from '../base/node-http.ts'
-import { isLoopback } from '../base/this-host.ts'
+import { interfaceAddresses, isLoopback } from '../base/this-host.ts'
 import { hostsIn } from '../registry/definition/local-addresses.ts'
+import { markAsReachedLikeNode } from '../registry/registration/server-address.ts'
 import type { Registry } from '../registry/registry.ts'
 
 /** A new HTTP server, and the way to make it listen. */
@@ -24,10 +26,16 @@ const FREE_PORT_ATTEMPTS = 10
 /** Returns a server for `host`. Without one, the server is open to the networks that can reach its node. */
 export function serverFor({ tracker, local }: Registry, host: string | undefined): Unbound {
   if (host !== undefined) return serverAt(host)
-  const { isOnAllInterfaces = false, onlyHost } = local.transport
+  const { isOnAllInterfaces = false, listenHosts = [] } = local.transport
+  if (isOnAllInterfaces) return serverAt(undefined)
   const hosts = hostsIn(tracker.addresses)
-  if (onlyHost !== undefined && !isLoopback(onlyHost)) return serverWithLoopback(onlyHost)
-  if (isOnAllInterfaces || !hosts.every(isLoopback)) return serverAt(undefined)
+  const first = listenHosts.find((each) => !isLoopback(each))
+  if (first !== undefined) {
+    // `advertise` may name another interface of this machine, and callers then go there.
+    const advertised = interfaceAddresses().filter((address) => hosts.includes(address))
+    return serverAtEach(first, [...LOOPBACK, ...listenHosts, ...advertised])
+  }
+  if (!hosts.every(isLoopback)) return serverAt(undefined)
   return serverAt(hosts.find((each) => isIP(each) !== 0) ?? '127.0.0.1')
 }
 
@@ -37,14 +45,16 @@ function serverAt(host: string | undefined): Unbound {
   return { server, listen: (port) => bind(server, host, port, port === 0) }
 }
 
-/** A socket listens at one address or at all. So further sockets at the same port accept the probes from this machine. */
-function serverWithLoopback(host: string): Unbound {
+/** A socket listens at one address or at all. So the server listens at `host`, and each of `others` gets a socket with the same port. */
+function serverAtEach(host: string, others: readonly string[]): Unbound {
   const listeners: Listener[] = []
   const server = adoptingServer(() => closeAll(listeners.splice(0)))
+  markAsReachedLikeNode(server)
 
   async function bindAll(wanted: number): Promise<void> {
+    const [main, ...further] = await distinctAddresses([host, ...others])
     let port = wanted
-    for (const address of LOOPBACK) {
+    for (const address of further) {
       // The options of `node:http`. Only the server itself keeps the process running, so that its `unref` works.
       const listener = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => server.adopt(socket))
       try {
@@ -57,7 +67,7 @@ function serverWithLoopback(host: string): Unbound {
       port = (listener.address() as AddressInfo).port
     }
     // Last, because a server that has listened would emit `close` before another attempt.
-    await bind(server, host, port, wanted === 0)
+    await bind(server, main, port, wanted === 0)
   }
 
   async function listen(port: number, attempt = 1): Promise<void> {
@@ -84,6 +94,17 @@ const bind = (
   port: number,
   exclusive: boolean,
 ): Promise<unknown> => once(server.listen({ port, host, exclusive }), 'listening')
+
+/** The IP addresses of the hosts, in order. Two names or spellings may stand for one address, which can be bound only once. */
+async function distinctAddresses(hosts: readonly string[]): Promise<string[]> {
+  const addresses = new Map<string, string>()
+  for (const { address, family } of await Promise.all(hosts.map((host) => lookup(host))))
+    addresses.getOrInsert(
+      new SocketAddress({ address, family: family === 6 ? 'ipv6' : 'ipv4' }).address,
+      address,
+    )
+  return [...addresses.values()]
+}
 
 function closeAll(listeners: readonly Listener[]): void {
   for (const listener of listeners) listener.close()

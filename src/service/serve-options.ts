@@ -21,11 +21,11 @@ export interface ServeOptions extends WhenReadyOptions {
    */
   readonly port?: number | undefined
   /**
-   * The address that the server listens on. Only with a request listener. Default: the node's IP address and loopback, if it
-   * listens on only one and has no `advertise`. Otherwise all interfaces.
+   * The address that the server listens on. Only with a request listener. Default: the addresses in the node's `listen`, and
+   * loopback.
    *
-   * A node that other hosts cannot reach serves only on loopback. With an IP address and loopback, the primary of
-   * `node:cluster` gets one event `listening` for each address.
+   * An IP address of this machine in `advertise` is added. A node that listens on loopback but advertises another address
+   * serves on all interfaces. With several addresses, the primary of `node:cluster` gets one event `listening` for each.
    */
   readonly host?: string | undefined
   /** Whether the server answers `/healthz` and `/readyz` itself. Only with a request listener. Default: true. */

@@ -284,8 +284,8 @@ export interface NetworkFacts {
   readonly cluster?: string
   /** @internal Whether it listens on all interfaces. `addresses` then has only loopback while the host has no other address. */
   readonly isOnAllInterfaces?: boolean
-  /** @internal The IP address at which it listens, if that is a single one, and it has no `advertise`. */
-  readonly onlyHost?: string | undefined
+  /** @internal The IP addresses and names in its option `listen`. */
+  readonly listenHosts?: readonly string[]
   /** @internal Whether its network is simulated. A node on it has no log by default. */
   readonly isSimulated?: boolean
   /** @internal An `OpenSimulated` of `src/calls/http`, if a handler of a test answers at this origin. */

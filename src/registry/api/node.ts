@@ -27,6 +27,6 @@ export interface NodeState {
   readonly options: Pick<LocalNode['options'], 'maxMetaBytes'>
   readonly transport: Pick<
     LocalNode['transport'],
-    'isOnAllInterfaces' | 'onlyHost' | 'simulatedServer' | 'simulatedHttp'
+    'isOnAllInterfaces' | 'listenHosts' | 'simulatedServer' | 'simulatedHttp'
   >
 }

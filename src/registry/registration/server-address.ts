@@ -1,6 +1,7 @@
 import { isIPv4, isIPv6, type AddressInfo, type Server } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
 import type { NodeId } from '../../core/frame.ts'
+import { keyOfAllVersions } from '../../base/copies.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { kindOf } from '../../base/this-host.ts'
 import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
@@ -64,6 +65,14 @@ function bitsOf(host: string): string | undefined {
   return [0, 1, 2, 3].map((at) => bits(groups[at] || '0', 16, 16)).join('')
 }
 
+/** Shared by all copies of rollcall, because `serve` of one may get the registry of another. */
+const REACHED_LIKE_NODE = keyOfAllVersions('reachedLikeNode')
+
+/** Says that a server accepts connections wherever its node does, although `server.address()` names only one address. */
+export function markAsReachedLikeNode(server: Server): void {
+  Object.defineProperty(server, REACHED_LIKE_NODE, { value: true })
+}
+
 /** The address of a listening TCP server, for other nodes. */
 export class ServerAddress {
   readonly #tracker: Tracker
@@ -80,7 +89,7 @@ export class ServerAddress {
       throw new RollcallError('ROLLCALL_INVALID_ARGUMENT', message)
     }
     this.#tracker = tracker
-    this.#bound = bound
+    this.#bound = REACHED_LIKE_NODE in server ? { ...bound, address: '::' } : bound
     // Only `https` and `http2` servers have this method. Another TLS server speaks a protocol that is not known here.
     this.#scheme = server instanceof TlsServer && 'setTimeout' in server ? 'https://' : ''
     const choice = this.#choose()

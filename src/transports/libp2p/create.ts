@@ -34,13 +34,12 @@ export interface ReloadableTransport extends Transport {
 class DefaultTransport extends Libp2pTransport implements ReloadableTransport {
   readonly reload: ReloadableTransport['reload']
   readonly isOnAllInterfaces: boolean
-  readonly onlyHost: string | undefined
+  readonly listenHosts: readonly string[]
 
   constructor(origin: OwnOrigin, options: ResolvedMesh, { listen }: ResolvedNode) {
     super(origin, options)
     this.isOnAllInterfaces = listen.some(({ host }) => kindOf(host) === 'unspecified')
-    const isSingle = listen.length === 1 && !this.isOnAllInterfaces && options.advertise.length === 0
-    this.onlyHost = isSingle ? listen[0]?.host : undefined
+    this.listenHosts = listen.map(({ host }) => host)
     this.reload = (changes) => {
       origin.reload(changes)
       this.disconnectForbidden()

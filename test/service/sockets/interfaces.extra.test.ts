@@ -50,7 +50,10 @@ describe.skipIf(mustSkip('serve on a private interface is skipped', why))(
     test.each([
       [{ listen }, {}, [200, REFUSED, 200]],
       [{ listen }, { port: 3000 }, [200, REFUSED, 200]],
-      [{ listen, advertise: listen }, {}, [200, 200, 200]],
+      [{ listen, advertise: listen }, {}, [200, REFUSED, 200]],
+      [{ listen, advertise: '203.0.113.9:7400' }, {}, [200, REFUSED, 200]],
+      [{ listen: ['127.0.0.1:7400', listen] }, {}, [200, REFUSED, 200]],
+      [{ listen: ['localhost:7400', listen, `${PRIVATE}:7401`] }, { port: 3000 }, [200, REFUSED, 200]],
       [{ listen, advertise: `${PUBLIC}:7400` }, {}, [200, 200, 200]],
       [{ listen: [listen, `${PUBLIC}:7400`] }, {}, [200, 200, 200]],
       [{ listen: '0.0.0.0:7400' }, {}, [200, 200, 200]],
@@ -65,6 +68,37 @@ describe.skipIf(mustSkip('serve on a private interface is skipped', why))(
         expect(await onHost(node, body)).toEqual(ends)
       },
     )
+
+    test('with two addresses in listen, the server accepts at both, and not at a third', async () => {
+      const body = `await offer({ port: 3000 })
+      return Promise.all(['${PRIVATE}', '10.8.0.5', '${PUBLIC}'].map((host) => ask(host, 3000)))`
+      const setup = 'ip addr add 10.8.0.5/24 dev private'
+      expect(await onHost({ listen: [listen, '10.8.0.5:7400'] }, body, setup)).toEqual([200, 200, REFUSED])
+    })
+
+    test.runIf(hasIPv6)('an IPv6 address in a long spelling is bound once', async () => {
+      const body = `await offer({ port: 3000 }); return [await ask('[fd00::5]', 3000), await ask('${PUBLIC}', 3000)]`
+      const setup = 'ip addr add fd00::5/64 dev private nodad'
+      expect(await onHost({ listen: [listen, '[FD00:0::5]:7400'] }, body, setup)).toEqual([200, REFUSED])
+    })
+
+    test('the instance has the advertised address', async () => {
+      const body = 'return (await offer({ port: 3000 })).instance.address'
+      expect(await onHost({ listen, advertise: '203.0.113.9:7400' }, body)).toBe('203.0.113.9:3000')
+    })
+
+    test('of two addresses in listen, the instance has the one in the network of the other nodes', async () => {
+      const body = `
+      const join = '${PRIVATE}:7400'
+      const other = await createRegistry({ secret: 'a secret of this test', logger: false, listen: '10.9.0.6:7400', join })
+      await offer({ port: 3000 })
+      await other.waitFor('Billing', undefined, { timeoutMs: 20_000 })
+      const { address } = (await offer({ port: 3001 })).instance
+      await other.close()
+      return address`
+      const setup = 'ip addr add 10.9.0.6/24 dev private'
+      expect(await onHost({ listen: [`${PUBLIC}:7400`, listen] }, body, setup)).toBe(`${PRIVATE}:3001`)
+    })
 
     test.runIf(hasIPv6).each([
       ['', 200],
