@@ -33,19 +33,19 @@ export const isLoopback = (host: string): boolean => kindOf(host) === 'loopback'
 export const isLocalHost = (host: string): boolean => ['loopback', 'unspecified'].includes(kindOf(host))
 
 /**
- * The IP addresses of each interface that has a carrier. Empty if the system does not tell, for example without a free file
- * descriptor.
+ * The IP addresses of each interface that has a carrier, by its name. Empty if the system does not tell, for example without a
+ * free file descriptor.
  */
-function addressesByInterface(): NetworkInterfaceInfo[][] {
+export function addressesByInterface(): Map<string, NetworkInterfaceInfo[]> {
   try {
-    return Object.values(networkInterfaces()).map((each = []) => each)
+    return new Map(Object.entries(networkInterfaces()).map(([name, each = []]) => [name, each]))
   } catch {
-    return []
+    return new Map()
   }
 }
 
 /** The IP addresses of this machine, with their details. Empty if the system does not tell. */
-export const interfaceDetails = (): NetworkInterfaceInfo[] => addressesByInterface().flat()
+export const interfaceDetails = (): NetworkInterfaceInfo[] => [...addressesByInterface().values()].flat()
 
 /** The IP addresses of this machine. Empty if the system does not tell. */
 export const interfaceAddresses = (): string[] => interfaceDetails().map(({ address }) => address)
@@ -53,7 +53,9 @@ export const interfaceAddresses = (): string[] => interfaceDetails().map(({ addr
 /** For each IP address of this machine, how many others come before it in its interface. */
 export const placesInInterfaces = (): ReadonlyMap<string, number> =>
   new Map(
-    addressesByInterface().flatMap((each) => each.map(({ address }, place) => [address, place] as const)),
+    addressesByInterface()
+      .values()
+      .flatMap((each) => each.map(({ address }, place) => [address, place] as const)),
   )
 
 /** The host in `listen` that lets other machines connect to this one. For advice. */

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net'
-import { interfaceAddresses, isLocalHost } from '../../base/this-host.ts'
+import { addressesByInterface, interfaceAddresses, isLocalHost } from '../../base/this-host.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
 
 /** Rules out nearly all other addresses, because to parse one takes some µs. */
@@ -42,15 +42,31 @@ export function hasForeignAddress(own: readonly string[]): (theirs: readonly str
   return (theirs) => hostsIn(theirs).some((host) => !here.has(host) && !isLocalHost(host))
 }
 
+/** The names that Docker, Podman, CNI plugins, LXC, Incus and libvirt give their bridges. */
+const BRIDGE_NAME = /^(?:docker|br-[\da-f]{12}$|podman|cni|nerdctl|lx[cd]br|incusbr|virbr)/
 /**
- * Whether a node announces IP addresses other than loopback, and none of them belongs to this host. Lookups hide instances because
- * of this, so it is false in every doubtful case, unlike `onOtherHosts`.
+ * The networks that Docker hands out first on every host. They reveal a bridge with another name, and also the far end of one, such
+ * as `eth1` in a task of Swarm. The last of them, 172.31.0.0/16, is left out, because it is also the default network of AWS.
+ */
+const DOCKER_NETWORKS = /^172\.(?:1[7-9]|2\d|30)\./
+
+/**
+ * Whether a node announces an IP address that this host lacks, and has none in common with it. Loopback and addresses on container
+ * bridges are not in common, because many hosts have the same ones. Lookups hide instances because of this, so it is false in every
+ * doubtful case, unlike `onOtherHosts`.
  *
  * @param own - the addresses that this node advertises
  */
 export function isPlainlyOtherHost(theirs: readonly string[], own: readonly string[]): boolean {
   const hosts = hostsIn(theirs).filter((host) => isIP(host) !== 0 && !isLocalHost(host))
-  const interfaces = hosts.length === 0 ? [] : interfaceAddresses()
-  const here = new Set([...hostsIn(own), ...interfaces])
-  return interfaces.length > 0 && !hosts.some((host) => here.has(host))
+  if (hosts.length === 0) return false
+  const interfaceOf = new Map<string, string>()
+  for (const [name, addresses] of addressesByInterface())
+    for (const { address } of addresses) interfaceOf.set(address, name)
+  if (interfaceOf.size === 0) return false
+  const advertised = hostsIn(own)
+  const common = hosts.filter((host) => interfaceOf.has(host) || advertised.includes(host))
+  const isOnBridge = (host: string): boolean =>
+    BRIDGE_NAME.test(interfaceOf.get(host) ?? '') || DOCKER_NETWORKS.test(host)
+  return common.length < hosts.length && common.every(isOnBridge)
 }

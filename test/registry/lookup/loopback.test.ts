@@ -30,12 +30,34 @@ test.each([
   [['/ip6/2001:db8::2/tcp/7400'], true],
   [['/ip4/127.0.0.1/tcp/7400', '/dns4/web.test/tcp/7400', THERE], true],
   [[HERE], false],
-  [[THERE, BRIDGE], false],
+  [[THERE, BRIDGE], true],
+  [[HERE, BRIDGE], false],
+  [[HERE, THERE, BRIDGE], false],
+  [[BRIDGE], false],
   [['/ip4/127.0.0.2/tcp/7400'], false],
   [['/dns4/web.test/tcp/7400'], false],
   [[], false],
 ])('a node with %j is plainly on another host: %s', (theirs, expected) => {
   expect(isPlainlyOtherHost(theirs, [HERE, BRIDGE])).toBe(expected)
+})
+
+test.each([
+  ['docker0 10.200.0.1', true],
+  ['docker0 fd00::1', true],
+  ['br-0123456789ab 192.168.16.1', true],
+  ['podman0 10.88.0.1', true],
+  ['virbr0 192.168.122.1', true],
+  ['shop 172.18.0.1', true],
+  ['eth1 172.30.0.3', true],
+  ['eth0 172.31.0.3', false],
+  ['eth0 172.16.0.3', false],
+  ['br0 192.168.1.7', false],
+  ['br-lan 192.168.1.7', false],
+])('a node that has only the address of %s in common is on another host: %s', (own, expected) => {
+  mockInterfaces()(own)
+  const host = own.split(' ')[1]
+  const common = `/${host.includes(':') ? 'ip6' : 'ip4'}/${host}/tcp/7400`
+  expect(isPlainlyOtherHost([THERE, common], [])).toBe(expected)
 })
 
 test('an address of an interface is ours, even if this node does not advertise it', () => {
