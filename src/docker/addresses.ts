@@ -81,6 +81,7 @@ export function localGatewayOf({ NetworkSettings }: Container, host: string): st
   const network = Object.values(NetworkSettings?.Networks ?? {}).find(
     (each) => each?.IPAddress === host || each?.GlobalIPv6Address === host,
   )
-  if (network?.isLocalBridge !== true || !PRIVATE.test(host)) return undefined
-  return (isIPv6(host) ? network.IPv6Gateway : network.Gateway) ?? ''
+  const family = isIPv6(host) ? 'ipv6' : 'ipv4'
+  if (network?.localFamilies?.includes(family) !== true || !PRIVATE.test(host)) return undefined
+  return (family === 'ipv6' ? network.IPv6Gateway : network.Gateway) ?? ''
 }

@@ -12,6 +12,9 @@ import { backgroundClock } from '../base/time/system.ts'
 import { sleep } from '../base/time/waits.ts'
 import type { EngineAddress } from './engine-address.ts'
 
+const FAMILIES = ['ipv4', 'ipv6'] as const
+type Family = (typeof FAMILIES)[number]
+
 /** The fields of an inspection that the registrar reads. Docker and Podman leave out different ones, or send null. */
 export interface Container {
   readonly Id: string
@@ -36,8 +39,8 @@ export interface Container {
           readonly NetworkID?: string
           /** From the description of the network, if the engine tells. */
           readonly Ingress?: boolean | undefined
-          /** From there too: it is a bridge of the machine on which this process runs, and no option says that it is routed. */
-          readonly isLocalBridge?: boolean
+          /** From there too: the versions of IP in which it is a bridge that only the machine of this process reaches. */
+          readonly localFamilies?: readonly Family[]
           readonly Gateway?: string | null
           readonly IPv6Gateway?: string | null
           readonly IPAddress?: string | null
@@ -157,8 +160,10 @@ export class Engine {
       Object.entries(described.NetworkSettings?.Networks ?? {}).map(async ([name, network]) => {
         const description = network && (await this.#describeNetwork(network.NetworkID || name, signal))
         if (!network || !isRecord(description)) return
-        const isLocalBridge = this.#isOnThisMachine && isUnroutedBridge(description)
-        Object.assign(network, { Ingress: description['Ingress'] === true, isLocalBridge })
+        const localFamilies = FAMILIES.filter(
+          (family) => this.#isOnThisMachine && isUnroutedBridge(description, family),
+        )
+        Object.assign(network, { Ingress: description['Ingress'] === true, localFamilies })
       }),
     )
     return described
@@ -228,18 +233,21 @@ export class Engine {
   }
 }
 
-/** The options of Docker and Podman with which other machines may reach the containers on a bridge. */
+/** The options of Docker and Podman with which other machines may reach the containers on a bridge, in both versions of IP. */
 const ROUTING_OPTIONS = Object.entries({
-  'com.docker.network.bridge.gateway_mode_ipv4': /^(?:routed|nat-unprotected)$/,
-  'com.docker.network.bridge.gateway_mode_ipv6': /^(?:routed|nat-unprotected)$/,
   'com.docker.network.bridge.trusted_host_interfaces': /./,
   'com.docker.network.bridge.inhibit_ipv4': /^true$/,
   mode: /^unmanaged$/,
 })
 
-function isUnroutedBridge({ Driver, Scope, Options, IPAM }: Record<string, unknown>): boolean {
+function isUnroutedBridge(
+  { Driver, Scope, Options, IPAM }: Record<string, unknown>,
+  family: Family,
+): boolean {
   if (Driver !== 'bridge' || Scope !== 'local') return false
   const options = isRecord(Options) ? Options : {}
+  const gatewayMode = options[`com.docker.network.bridge.gateway_mode_${family}`]
+  if (gatewayMode === 'routed' || gatewayMode === 'nat-unprotected') return false
   if (ROUTING_OPTIONS.some(([name, routes]) => name in options && routes.test(String(options[name]))))
     return false
   // A routed bridge often has no masquerading, as with flannel. But `dockerd --iptables=false` turns that off too, and nobody

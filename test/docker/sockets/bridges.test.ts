@@ -20,6 +20,7 @@ const bridgeWith = (name: string, value: string) => ({
 })
 const MASQUERADE = 'com.docker.network.bridge.enable_ip_masquerade'
 const GATEWAY_MODE = 'com.docker.network.bridge.gateway_mode_ipv4'
+const GATEWAY_MODE_6 = 'com.docker.network.bridge.gateway_mode_ipv6'
 
 interface Case {
   readonly network?: object
@@ -82,6 +83,8 @@ describe.runIf(process.platform === 'linux')('the metadata containerBridge', () 
     { address: 'fd00::2' },
     { labels: { 'rollcall.routed': 'false' } },
     { network: bridgeWith(GATEWAY_MODE, 'nat') },
+    { network: bridgeWith(GATEWAY_MODE_6, 'routed') },
+    { network: bridgeWith(GATEWAY_MODE, 'routed'), address: 'fd00::2' },
     { network: { ...bridgeWith(MASQUERADE, 'false'), IPAM: { Config: [{ Subnet: '172.17.0.0/16' }] } } },
     { info: { KernelVersion: undefined } },
     { remoteFrom: 'host' },
@@ -97,6 +100,8 @@ describe.runIf(process.platform === 'linux')('the metadata containerBridge', () 
     { network: { Driver: 'macvlan', Scope: 'local' } },
     { network: { Driver: 'bridge', Scope: 'swarm' } },
     { network: bridgeWith(GATEWAY_MODE, 'routed') },
+    { network: bridgeWith(GATEWAY_MODE, 'nat-unprotected') },
+    { network: bridgeWith(GATEWAY_MODE_6, 'routed'), address: 'fd00::2' },
     { network: bridgeWith(MASQUERADE, 'false') },
     { network: bridgeWith('mode', 'unmanaged') },
     { address: '172.32.0.2' },
