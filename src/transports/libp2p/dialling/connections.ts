@@ -19,6 +19,10 @@ import type { ConnectionLike, DialOptions } from '../stack/libp2p-node.ts'
 import type { PeerBook } from './peer-book.ts'
 import type { CheckedStack } from '../stack/stack-check.ts'
 
+/** The system accepts connections for a process even while that process does not run. */
+const MAY_HANG =
+  'its port accepts connections, but the process does not answer. It may hang, or be paused or overloaded'
+
 /** Time for one check of a peer. On a local network an answer takes a few ms. */
 const CHECK_TIMEOUT_MS = 1_000
 /** Windows repeats a connection that was refused, and reports the refusal only after this time. */
@@ -115,7 +119,7 @@ export class Connections {
       return {
         ok: false,
         failure,
-        message: dialMessage(error),
+        message: isSlow ? `${MAY_HANG} (${dialMessage(error)})` : dialMessage(error),
         ...(isSlow && { isSlow }),
         ...(isRefused && { isRefused }),
       }

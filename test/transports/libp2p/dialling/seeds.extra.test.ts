@@ -203,12 +203,14 @@ describe('a secret', () => {
   })
 
   test.each([{ secret: SECRET }, {}])(
-    'a peer that sends nothing counts as slow, not as behind a firewall (%j)',
+    'a peer that sends nothing counts as slow, and is said to hang, not to be behind a firewall (%j)',
     async (access) => {
       const [node, other] = [await start({ ...access, dialTimeoutMs: 200 }), await start()]
       const [, port] = (await listen(createServer())).split(':')
       node.transport.learn(other.transport.id, [`/ip4/127.0.0.1/tcp/${port}`])
       await until('the dial is slow', () => node.transport.dials!()[0]?.isSlow === true)
+      await until('the peer is reported', () => node.events.problems.length > 0)
+      expect(node.events.problems[0]!.error.message).toMatch(/accepts connections.*may hang/)
     },
   )
 
