@@ -21,8 +21,9 @@ import { resolvePresenceOptions, type PresenceOptions } from './options.ts'
 import { Presenter } from './presenter.ts'
 import { Responsibility } from './responsibility.ts'
 import { RoomState } from './room-state.ts'
-import { LISTENERS } from './status/office.ts'
+import { LISTENERS, type Audience } from './status/office.ts'
 import { StatusReporter, type Status } from './status/reporter.ts'
+import { combined, UNKNOWN_TABLE, type TableIdentity } from './status/table-identity.ts'
 import type { Subscriber, Subscriptions } from './subscriptions.ts'
 import type {
   KeyPresence,
@@ -53,6 +54,13 @@ export interface ReporterRole {
   isReporting(): boolean
   /** As `presence.authoritative`. */
   isAuthoritative(): boolean
+  /** Says which table the writer fills. Until then, it gives way to no other writer. */
+  identify(table: TableIdentity): void
+}
+
+interface TableWriter {
+  readonly listener: (status: StatusEvent) => void
+  identity: TableIdentity
 }
 
 type FieldsIn = { readonly [field: string]: ValueIn | undefined } | { toJSON(): unknown }
@@ -79,7 +87,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   /** By their audience. */
   readonly #reporters = new Map<string, StatusReporter>()
   /** The writers of last seen, by their audience. */
-  readonly #writers = new Map<string, ((status: StatusEvent) => void)[]>()
+  readonly #writers = new Map<string, TableWriter[]>()
   #closed = false
 
   /** @internal Use `createPresence`. */
@@ -133,15 +141,18 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
    * table. The listener must not throw.
    */
   reportTo(table: string, listener: (status: StatusEvent) => void): ReporterRole {
-    const audience = `table ${table}`
-    const writers = this.#writers.getOrInsert(audience, [])
-    writers.push(listener)
-    if (!this.closed) this.#startReporting(audience, (status) => writers.forEach((write) => write(status)))
-    const reporter = (): StatusReporter | undefined =>
-      this.closed ? undefined : this.#reporters.get(audience)
+    const name = `table ${table}`
+    const writer = { listener, identity: UNKNOWN_TABLE }
+    const writers = this.#writers.getOrInsert(name, [])
+    writers.push(writer)
+    const audience = { name, table: () => combined(writers.map(({ identity }) => identity)) }
+    if (!this.closed)
+      this.#startReporting(audience, (status) => writers.forEach((each) => each.listener(status)))
+    const reporter = (): StatusReporter | undefined => (this.closed ? undefined : this.#reporters.get(name))
     return {
       isReporting: () => reporter()?.isReporting === true,
       isAuthoritative: () => reporter()?.isAuthoritative === true,
+      identify: (identity) => void (writer.identity = identity),
     }
   }
 
@@ -165,7 +176,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
    * `downPeriodMs` plus `graceMs`.
    */
   get authoritative(): boolean {
-    const reporter = this.#reporters.get(LISTENERS) ?? this.#reporters.values().next().value
+    const reporter = this.#reporters.get(LISTENERS.name) ?? this.#reporters.values().next().value
     return !this.closed && reporter?.isAuthoritative === true
   }
 
@@ -373,13 +384,13 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   }
 
   readonly #onListenerRemoved = (event: string | symbol): void => {
-    if (event === 'status' && this.listenerCount(event) === 0) this.#stopReporting(LISTENERS)
+    if (event === 'status' && this.listenerCount(event) === 0) this.#stopReporting(LISTENERS.name)
     if (event !== 'online' && event !== 'offline') return
     if (this.listenerCount(event) === 0) this.#responsibilities[event].release()
   }
 
   /** It also delivers after `close` was called. The reporter counts these statuses as reported, so nobody would repeat them. */
-  #startReporting(audience: string, deliver: (status: StatusEvent) => void): void {
+  #startReporting(audience: Audience, deliver: (status: StatusEvent) => void): void {
     const options = { graceMs: this.#graceMs, audience }
     const report = (statuses: readonly Status[]): void =>
       this.#events.push(() => {
@@ -387,7 +398,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
           deliver({ topic: entry.topic, ...this.#state.metas.rowOf(entry), online, since, at })
       })
     this.#reporters.getOrInsertComputed(
-      audience,
+      audience.name,
       () => new StatusReporter(this.#local, this.#state.onlineKeys, options, report),
     )
   }

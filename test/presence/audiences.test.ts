@@ -5,7 +5,10 @@ import { recordLastSeen } from '../../src/presence/postgres/index.ts'
 import type { Row } from '../../src/presence/postgres/table.ts'
 import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
 
-/** `listener`, or the name of a table. */
+/**
+ * `listener`, or `table@server/database`. The server and the database have defaults. The server `mute` does not say which table
+ * it has. Whatever follows `#` only tells two logs apart.
+ */
 type Role = string
 
 /** Starts the roles of each server, a few seconds after those of the one before. */
@@ -14,28 +17,44 @@ async function setUp(net: SimulatedNetwork, roles: readonly (readonly Role[])[],
   const presences = nodes.map(({ tracker }) => createPresence(tracker))
   /** What each audience was told of users, as `ada true`. */
   const told = new Map<Role, string[]>()
+  const mute = new Set(['mute'])
   function start(presence: Presence, role: Role): void {
     const log = told.getOrInsert(role, [])
     const note = ({ key, online }: Pick<Row, 'key' | 'online'>): void => void log.push(`${key} ${online}`)
+    const [table, server = 'one', database = 'app'] = role.replace(/#.*/, '').split(/[@/]/)
     const query = ({ text, values }: { text: string; values: unknown[] }) => {
+      if (text.includes('pg_class'))
+        return mute.has(server)
+          ? Promise.reject(new Error('away'))
+          : Promise.resolve({ rows: [{ server, database, schema: 'public' }] })
       const rows = text.startsWith('INSERT') ? (JSON.parse(values[0] as string) as Row[]) : []
       for (const row of rows) if (row.topic === 'room') note(row)
       return Promise.resolve({ rows })
     }
     if (role === 'listener') presence.on('status', note)
-    else recordLastSeen(presence, { query }, { table: role, comparePeriodMs: 3_600_000 })
+    else recordLastSeen(presence, { query }, { table, comparePeriodMs: 3_600_000 })
   }
   for (const [at, presence] of presences.entries()) {
     for (const role of roles[at]) start(presence, role)
     await net.run(3_000)
   }
-  return { nodes, presences, told, start }
+  return { nodes, presences, told, start, mute }
 }
 
 test.each<Role[][]>([
   [['listener'], ['last_seen']],
   [['last_seen'], ['listener']],
   [['last_seen'], ['other_table']],
+  [['last_seen'], ['last_seen@two']],
+  [['last_seen'], ['last_seen@one/other']],
+  [['last_seen'], ['last_seen@mute']],
+  [['last_seen@mute'], ['last_seen']],
+  [['last_seen@mute#first'], ['last_seen@mute#second']],
+  [['last_seen'], ['last_seen@two'], ['last_seen'], ['last_seen@two']],
+  [
+    ['last_seen', 'last_seen@two'],
+    ['last_seen@two', 'last_seen'],
+  ],
   [['listener'], ['last_seen'], ['listener', 'last_seen']],
 ])('each audience gets each status once, if one server has %j and the next has %j', (...roles) =>
   simulate({ seed: 1 }, async (net) => {
@@ -51,6 +70,45 @@ test.each<Role[][]>([
         ['ada true', 'ada false'],
       ])
     }
+  }),
+)
+
+test('a server that writes two databases does not give way to one that writes only one of them', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { presences, told } = await setUp(net, [['last_seen'], ['last_seen', 'last_seen@two']])
+    presences[0].set(new Monitor(), 'room', 'ada')
+    await net.run(5_000)
+    expect(told.get('last_seen@two')).toEqual(['ada true'])
+  }))
+
+test('two writers both write until their database tells that they share the table', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { presences, told, mute } = await setUp(net, [['last_seen@mute'], ['last_seen@mute']])
+    const log = told.get('last_seen@mute')!
+    presences[0].set(new Monitor(), 'room', 'ada')
+    await net.run(300_000)
+    expect(log).toEqual(['ada true', 'ada true'])
+    mute.clear()
+    await net.run(61_000)
+    presences[1].set(new Monitor(), 'room', 'bob')
+    await net.run(5_000)
+    expect(log.filter((line) => line !== 'ada true')).toEqual(['bob true'])
+  }))
+
+test.each([
+  ['last_seen@one/other', 'ada false'],
+  // These may be the same table: its server may have restarted.
+  ['last_seen@two', 'ada true'],
+  ['last_seen@mute', 'ada true'],
+])('if a writer stops while one of %s stays, the last row of a user is "%s"', (other, row) =>
+  simulate({ seed: 1 }, async (net) => {
+    const { nodes, presences, told } = await setUp(net, [[other], ['last_seen']])
+    presences[0].set(new Monitor(), 'room', 'ada')
+    await net.run(5_000)
+    await net.settle(nodes[1].tracker.close())
+    await net.run(60_000)
+    expect(told.get('last_seen')?.at(-1)).toBe(row)
+    expect(new Set(told.get(other))).toEqual(new Set(['ada true']))
   }),
 )
 

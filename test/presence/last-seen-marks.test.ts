@@ -22,7 +22,8 @@ function setUp(net: SimulatedNetwork) {
     /** The users who were ever set offline. */
     setOffline: [] as string[],
   }
-  function answer(text: string, [json, lifeMs]: unknown[]): Row[] {
+  function answer(text: string, [json, lifeMs]: unknown[]): object[] {
+    if (text.includes('pg_class')) return [{ server: 'one', database: 'app', schema: 'public' }]
     const now = net.clock.now()
     if (text.includes('at > now()')) return [...marks.values()].filter(({ at }) => at > now)
     if (text.includes('WHERE online')) return [...rows.values()].filter(({ online }) => online)

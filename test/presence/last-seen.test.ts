@@ -28,8 +28,8 @@ async function setUp(net: SimulatedNetwork, options?: RecordOptions) {
     rejects: (() => undefined) as (row: Row) => string | undefined,
     writes: [] as string[][],
     query({ text, values }: { text: string; values: unknown[] }) {
-      // last-seen-marks.test.ts is about these.
-      if (text.includes('now()')) return Promise.resolve({ rows: [] })
+      // last-seen-marks.test.ts and audiences.test.ts are about these.
+      if (/now\(\)|pg_class/.test(text)) return Promise.resolve({ rows: [] })
       pool.attempts++
       if (pool.failure !== undefined) return Promise.reject(pool.failure)
       if (text.includes('key = ANY')) return Promise.resolve({ rows: [] })

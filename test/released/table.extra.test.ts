@@ -91,7 +91,8 @@ for (const first of ['released', 'present'] as const) {
       const [firstCode, secondCode] = first === 'released' ? [released, PRESENT] : [PRESENT, released]
       const one = await startServer(firstCode, pool)
       const other = await startServer(secondCode, pool, one.tracker.addresses)
-      await expect.poll(() => [one.users.authoritative, other.users.authoritative]).toEqual([true, false])
+      // The released writer does not say which table it has, so both write.
+      await expect.poll(() => [one.users.authoritative, other.users.authoritative]).toEqual([true, true])
       one.enter('ada')
       other.enter('bob')
       await expect.poll(online).toEqual(['ada', 'bob'])

@@ -1,5 +1,6 @@
 import { RollcallError, toError } from '../../base/errors.ts'
 import { argumentError, checkOption, hasMethods } from '../../base/validation.ts'
+import { identityOf, type TableIdentity } from '../status/table-identity.ts'
 
 /** A pool or a client of the package `pg`, or another object with its method `query`. */
 export interface Queryable {
@@ -99,7 +100,7 @@ const jsonOf = (rows: readonly Row[]): string =>
 export const isSameFailure = (a: RollcallError, b: RollcallError): boolean =>
   a.code === 'ROLLCALL_LAST_SEEN_SCHEMA' ? codeOf(a.cause) === codeOf(b.cause) : a.message === b.message
 
-/** The SQL for one table. All methods reject with `ROLLCALL_LAST_SEEN_SCHEMA` or `ROLLCALL_LAST_SEEN_QUERY`. */
+/** The SQL for one table. Unless they say otherwise, its methods reject with `ROLLCALL_LAST_SEEN_SCHEMA` or `ROLLCALL_LAST_SEEN_QUERY`. */
 export class Table {
   /** Quoted for SQL. */
   readonly name: string
@@ -160,6 +161,24 @@ export class Table {
     )
     const verdicts = /each row: ([01]+)/.exec(message)?.[1] ?? ''
     return new Set(rows.filter((_, index) => verdicts[index] === '1'))
+  }
+
+  /**
+   * Undefined if the table does not exist, or if the database does not tell. Never rejects.
+   *
+   * The time of its start, in µs, stands for the server. The `system_identifier` would not do, because a server that is restored
+   * from a backup of another has the same one.
+   */
+  async identity(): Promise<TableIdentity | undefined> {
+    const rows = await this.#query<Record<string, unknown>>(
+      `SELECT to_char(pg_postmaster_start_time() AT TIME ZONE 'UTC', 'YYYYMMDDHH24MISSUS') AS server,
+        current_database() AS database, relnamespace::regnamespace::text AS schema
+      FROM pg_class WHERE oid = to_regclass($1)`,
+      [this.name],
+    ).catch(() => undefined)
+    const { server, database, schema } = rows?.[0] ?? {}
+    const isKnown = typeof server === 'string' && typeof database === 'string' && typeof schema === 'string'
+    return isKnown ? identityOf(server, database, schema) : undefined
   }
 
   online(): Promise<Row[]> {
@@ -230,10 +249,10 @@ export class Table {
     ])
   }
 
-  async #query(text: string, values: unknown[]): Promise<Row[]> {
+  async #query<Result = Row>(text: string, values: unknown[]): Promise<Result[]> {
     try {
       const query = { text, values, query_timeout: QUERY_TIMEOUT_MS }
-      return (await this.#pool.query(query)).rows as Row[]
+      return (await this.#pool.query(query)).rows as Result[]
     } catch (cause) {
       throw this.#explain(cause)
     }

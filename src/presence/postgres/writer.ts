@@ -16,6 +16,8 @@ const BATCH_SIZE = 1_000
 /** Time in which events collect for a batch, ms. */
 const COLLECT_MS = 100
 const RETRY_MS = 1_000
+/** Longest pause between two attempts to identify the table, ms. Each error costs the pool a connection. */
+const MAX_IDENTIFY_PAUSE_MS = 60_000
 /** How long the last rows are awaited outside of a shutdown, ms. */
 const STOP_TIMEOUT_MS = 60_000
 
@@ -76,6 +78,7 @@ export class Writer {
       void this.#write()
     })
     this.#marks = new Marks(presence, this.#role, table, isWanted, comparePeriodMs)
+    void this.#identify()
     void this.#compareEvery(comparePeriodMs)
     void this.#markRegularly()
   }
@@ -98,6 +101,21 @@ export class Writer {
     this.#warn(message)
     if (this.#presence.listenerCount('problem') > 0)
       this.#presence.reportProblem('', new RollcallError('ROLLCALL_LAST_SEEN_LOST', message))
+  }
+
+  /**
+   * One answer is enough. After a restart or a failover of the database, writers that start later get another identity. They then
+   * choose a second reporter, until the earlier writers have stopped.
+   */
+  async #identify(): Promise<void> {
+    for (let pauseMs = RETRY_MS; !this.#presence.closed && !this.#table.isClosed; pauseMs *= 2) {
+      const identity = await this.#table.identity()
+      if (identity !== undefined) {
+        this.#role.identify(identity)
+        return
+      }
+      await sleep(this.#background, Math.min(pauseMs, MAX_IDENTIFY_PAUSE_MS))
+    }
   }
 
   async #compareEvery(periodMs: number): Promise<void> {

@@ -5,18 +5,26 @@ import type { Json, JsonObject } from '../../core/json.ts'
 import { Monitor } from '../../tracker/monitors/monitor.ts'
 import type { PresenceNode } from '../node.ts'
 import { CLAIM_TOPICS } from '../../tracker/trust/entry-kinds.ts'
+import { isSameTable, mayBeSameTable, type TableIdentity } from './table-identity.ts'
 
 type Local = Pick<PresenceNode, 'tracker' | 'clock' | 'progress'>
 
 const TOPIC = CLAIM_TOPICS.status
 const KEY = 'listener'
 
-/** The audience of the listeners of the event `status`. Each table of last seen is another one. */
-export const LISTENERS = 'listeners'
+/** Those who get the statuses from one reporter. */
+export interface Audience {
+  readonly name: string
+  /** For writers of last seen: what they know of their table by now. */
+  readonly table?: () => TableIdentity
+}
+
+/** The listeners of the event `status`. Each table of last seen is another audience. */
+export const LISTENERS: Audience = { name: 'listeners' }
 
 interface Claim {
-  /** Undefined in a claim of rollcall 0.11.0 or earlier, which may be that of a listener or of a writer. */
-  readonly audience: string | undefined
+  readonly audience: Json | undefined
+  readonly table: TableIdentity
   readonly node: NodeId
   readonly incarnation: number
   readonly ref: number
@@ -43,15 +51,17 @@ export interface Roles {
 /**
  * Chooses who reports the statuses to one audience. Each listener has a claim. The oldest one reports, and the next one is its
  * deputy. Each audience has its own reporter, because a server that only sends push messages cannot write a table.
+ *
+ * A writer gives way only to one that surely has the same table. In a doubtful case both report, and some rows are written twice.
  */
 export class Office {
   readonly #local: Local
-  readonly #audience: string
+  readonly #audience: Audience
   readonly #monitor = new Monitor()
   readonly #rank: number
   #own: { readonly ref: number; readonly meta: JsonObject } | undefined
 
-  constructor(local: Local, audience: string) {
+  constructor(local: Local, audience: Audience) {
     this.#local = local
     this.#audience = audience
     // The rank is the wall clock, but above all known ranks. Otherwise a new node whose clock is behind would take
@@ -59,12 +69,14 @@ export class Office {
     this.#rank = Math.max(local.clock.wallNow(), ...this.#claims.map(({ rank }) => rank + 1))
   }
 
-  /** Whether a presence besides this one listens. */
+  /** Whether a presence besides this one may report to the same audience. Its table must not be told that all users have left. */
   hasOthers(counts: (node: NodeId) => boolean = () => true): boolean {
-    // A claim without an audience may be that of a writer, whose table must not be told that all users have left.
-    return this.#allClaims.some(
+    const table = this.#audience.table?.()
+    return this.#claims.some(
       (claim) =>
-        (claim.audience ?? this.#audience) === this.#audience && !this.#isOwn(claim) && counts(claim.node),
+        !this.#isOwn(claim) &&
+        counts(claim.node) &&
+        (table === undefined || mayBeSameTable(table, claim.table)),
     )
   }
 
@@ -72,9 +84,12 @@ export class Office {
   review(): Roles {
     const { id } = this.#local.tracker
     const { progress } = this.#local
-    const own = writeClaim(this.#audience, this.#rank, progress.isFull())
+    const table = this.#audience.table?.()
+    const own = writeClaim(this.#audience.name, table, this.#rank, progress.isFull())
     this.#write({ ...this.#own?.meta, ...own })
-    const claims = this.#claims.sort(byPrecedence)
+    const claims = this.#claims
+      .filter((claim) => table === undefined || this.#isOwn(claim) || isSameTable(table, claim.table))
+      .sort(byPrecedence)
     const [reporter] = claims
     const deputy = claims.find(({ node }) => node !== reporter?.node)
     const roles = {
@@ -100,7 +115,7 @@ export class Office {
   }
 
   get #claims(): Claim[] {
-    return this.#allClaims.filter(({ audience = LISTENERS }) => audience === this.#audience)
+    return this.#allClaims.filter(({ audience }) => audience === this.#audience.name)
   }
 
   /**
@@ -141,18 +156,26 @@ export class Office {
 }
 
 /**
- * Nodes of 0.11.0 know no audiences, and take all claims for those of listeners. So a writer tells them that it is full. They then
- * neither give way to it nor wait for its confirmation, but they know that it goes on when they stop.
+ * Writers of 0.12.0 do not read `table`, and take all tables of one name for the same. So the outer `isFull` of a writer is always
+ * true. They then neither give way to it nor wait for its confirmation, but they know that it goes on when they stop.
  */
-const writeClaim = (audience: string, rank: number, isFull: boolean): JsonObject =>
-  audience === LISTENERS ? { audience, rank, isFull } : { audience, rank, isFull: true, isComplete: !isFull }
+const writeClaim = (
+  audience: string,
+  table: TableIdentity | undefined,
+  rank: number,
+  isFull: boolean,
+): JsonObject =>
+  table === undefined
+    ? { audience, rank, isFull }
+    : { audience, rank, isFull: true, table: { ...table, isFull } }
 
 function readClaim({ node, incarnation, ref, version: writtenAs, meta }: Entry<Json>): Claim {
-  const { audience, rank, isFull, isComplete, of, version } = (
-    isRecord(meta) ? meta : {}
-  ) as Partial<JsonObject>
+  const { audience, table, rank, isFull, isComplete, of, version } = fieldsOf(meta)
+  // A writer of 0.12.0 has no `table`, and says with `isComplete` that it is not full.
+  const { place, instance, isFull: isReallyFull = isFull === true && isComplete !== true } = fieldsOf(table)
   return {
-    audience: typeof audience === 'string' ? audience : undefined,
+    audience,
+    table: { place: textOf(place), instance: textOf(instance) },
     writtenAs,
     node,
     incarnation,
@@ -160,9 +183,13 @@ function readClaim({ node, incarnation, ref, version: writtenAs, meta }: Entry<J
     of,
     rank: numberOf(rank),
     version: numberOf(version),
-    isFull: isFull === true && isComplete !== true,
+    isFull: isReallyFull === true,
   }
 }
+
+const fieldsOf = (value: Json | undefined): Partial<JsonObject> => (isRecord(value) ? value : {})
+
+const textOf = (value: Json | undefined): string | null => (typeof value === 'string' ? value : null)
 
 const numberOf = (value: Json | undefined): number => (typeof value === 'number' ? value : 0)
 

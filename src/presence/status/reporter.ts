@@ -9,7 +9,7 @@ import { Notes, readNote } from '../notes.ts'
 import type { OnlineKeys } from '../online-keys.ts'
 import { Completeness } from './completeness.ts'
 import { KeyTimes } from './key-times.ts'
-import { Office, type Roles } from './office.ts'
+import { Office, type Audience, type Roles } from './office.ts'
 import { RecentChanges, type Change, type KeyState } from './recent-changes.ts'
 
 const TICK_MS = 250
@@ -57,7 +57,7 @@ export class StatusReporter {
   constructor(
     local: PresenceNode,
     keys: OnlineKeys,
-    { graceMs, audience }: { readonly graceMs: number; readonly audience: string },
+    { graceMs, audience }: { readonly graceMs: number; readonly audience: Audience },
     report: (statuses: readonly Status[]) => void,
   ) {
     this.#local = local

@@ -9,7 +9,7 @@ import {
   recordLastSeen,
   type RecordOptions,
 } from '../../../src/presence/postgres/index.ts'
-import { quoted } from '../../../src/presence/postgres/table.ts'
+import { quoted, Table } from '../../../src/presence/postgres/table.ts'
 import { StatusReporter } from '../../../src/presence/status/reporter.ts'
 import { recipe } from '../../embedding/recipes.ts'
 import { lacksHistory, LAST_RELEASE, releasedProject } from '../../released/project.ts'
@@ -21,9 +21,9 @@ const HOUR_MS = 3_600_000
 const NEVER = { comparePeriodMs: HOUR_MS }
 const OFTEN = { comparePeriodMs: 200 }
 
-const isForMarks = ({ text }: pg.QueryConfig) => text.includes('now()')
+const isHousekeeping = ({ text }: pg.QueryConfig) => /now\(\)|pg_class/.test(text)
 
-/** A database, and a server in this process. `statements` has those that its writer has begun, except those for marks. */
+/** A database, and a server in this process. `statements` has those that its writer has begun, except those for marks and for the identity of the table. */
 async function setUp({ schema = lastSeenSchema(), graceMs = 0 } = {}) {
   const postgres = await startPostgres()
   await postgres.pool.query(schema)
@@ -31,7 +31,8 @@ async function setUp({ schema = lastSeenSchema(), graceMs = 0 } = {}) {
   const query = vi.fn((statement: pg.QueryConfig) => pool.query(statement))
   const statements = query.mock.calls
   const watched = {
-    query: (statement: pg.QueryConfig) => (isForMarks(statement) ? pool.query(statement) : query(statement)),
+    query: (statement: pg.QueryConfig) =>
+      isHousekeeping(statement) ? pool.query(statement) : query(statement),
     get ending() {
       return pool.ending
     },
@@ -106,6 +107,32 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
     ])
     expect(query.mock.settledResults.filter(({ type }) => type === 'fulfilled')).toHaveLength(3)
     expect(pool.totalCount).toBe(1)
+  })
+
+  test('a table has one identity in all sessions, and another in each other schema, database and server', async () => {
+    const [one, two] = [await startPostgres(), await startPostgres()]
+    await one.pool.query('CREATE DATABASE other')
+    await one.pool.query('CREATE SCHEMA shop; CREATE ROLE app LOGIN')
+    const identityAt = async (config: pg.PoolConfig, schema = '') => {
+      const pool = new pg.Pool(config)
+      try {
+        await pool.query(schema)
+        return await new Table(pool, undefined).identity()
+      } finally {
+        await pool.end()
+      }
+    }
+    expect(await identityAt(one.database)).toBeUndefined()
+    const first = await identityAt(one.database, lastSeenSchema())
+    const session = { user: 'app', options: '-c timezone=Asia/Tokyo -c datestyle=German' }
+    expect(await identityAt({ ...one.database, ...session })).toEqual(first)
+    const others = [
+      await identityAt({ ...one.database, options: '-c search_path=shop' }, lastSeenSchema()),
+      await identityAt({ ...one.database, database: 'other' }, lastSeenSchema()),
+      await identityAt(two.database, lastSeenSchema()),
+    ]
+    expect(new Set([first, ...others].map((each) => each!.instance)).size).toBe(4)
+    expect(others.map((each) => each!.place === first!.place)).toEqual([false, false, true])
   })
 
   test('ignores a late event, and keeps since at a repeat that knows less', async () => {
@@ -474,16 +501,12 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
   })
 
   test.skipIf(lacksHistory(LAST_RELEASE))(
-    'a writer of the last release leaves the marks alone, and corrects the table',
+    'a writer of the last release in another cluster and this one notice each other, and set nobody offline',
     async () => {
-      const { pool, tracker, record, enter, sql, states, problems } = await setUp()
-      record(NEVER)
+      const { pool, record, enter, states, log } = await setUp()
+      record(OFTEN)
       enter('ada')
       await expect.poll(states).toEqual(['ada true'])
-      await tracker.close()
-      const marks = () => sql("SELECT * FROM last_seen WHERE key = lpad('1', 32, '0')")
-      const before = await marks()
-      await sql("INSERT INTO last_seen VALUES ('room', 'stuck', true, now(), now())")
       const dist = join(await releasedProject(LAST_RELEASE), 'node_modules/rollcall/dist')
       const parts = await Promise.all(
         ['', 'presence', 'presence/postgres'].map(
@@ -491,8 +514,9 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
         ),
       )
       const old = await startOther(pool, 'bob', Object.assign({}, ...parts) as never)
-      await expect.poll(states).toEqual(['ada false', 'bob true', 'stuck false'])
-      expect([await marks(), before.length, old.codes, problems]).toEqual([before, 1, [], []])
+      await expect.poll(() => old.codes).toEqual(['ROLLCALL_LAST_SEEN_SHARED'])
+      await expect.poll(log).toContain('ROLLCALL_LAST_SEEN_SHARED')
+      expect(await states()).toEqual(['ada true', 'bob true'])
     },
   )
 })
