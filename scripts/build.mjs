@@ -11,6 +11,7 @@ import { createRequire } from 'node:module'
 import { basename, dirname, posix, resolve } from 'node:path'
 import { build } from 'rolldown'
 import license from 'rollup-plugin-license'
+import { PAGE_PACKAGES } from '../src/http/page/built-page.mjs'
 import { pagePlugin } from './page-plugin.mjs'
 
 /** The file in `src/optional-packages` that loads each optional package. */
@@ -59,7 +60,9 @@ function sbomOf(packages) {
     purl: `pkg:npm/${name.replace('@', '%40')}@${version}`,
     licenses: [{ expression }],
   })
-  const components = packages.map(componentOf).sort((a, b) => (a.purl < b.purl ? -1 : 1))
+  const components = [...packages, ...onlyInPage(packages)]
+    .map(componentOf)
+    .sort((a, b) => (a.purl < b.purl ? -1 : 1))
   const metadata = { component: componentOf(manifest) }
   return JSON.stringify(
     { bomFormat: 'CycloneDX', specVersion: '1.5', version: 1, metadata, components },
@@ -68,10 +71,28 @@ function sbomOf(packages) {
   )
 }
 
+/** The status page is built by itself, and reaches this build as a string. So the plugin does not see its packages. */
+const onlyInPage = (packages) =>
+  PAGE_PACKAGES.filter(
+    (page) => !packages.some(({ name, version }) => name === page.name && version === page.version),
+  )
+
+/** The licence of each inlined package. */
+function licencesOf(packages) {
+  const ofPage = onlyInPage(packages).map(
+    ({ name, version, license: expression, licenseText }) =>
+      `Name: ${name}\nVersion: ${version}\nLicense: ${expression}\nLicense Text:\n===\n\n${licenseText.trim()}`,
+  )
+  return [...packages.map((each) => each.text()), ...ofPage].join('\n\n---\n\n')
+}
+
 /** Builds, and writes the licences and the list of the inlined packages beside the output. */
 async function buildWithLicences({ plugins, ...options }) {
   const licences = `${options.output.dir}/THIRD-PARTY-LICENSES.txt`
-  const output = [licences, { file: `${options.output.dir}/sbom.cdx.json`, template: sbomOf }]
+  const output = [
+    { file: licences, template: licencesOf },
+    { file: `${options.output.dir}/sbom.cdx.json`, template: sbomOf },
+  ]
   const thirdParty = { output, multipleVersions: true }
   await build({ ...shared, ...options, plugins: [...plugins, license({ thirdParty })] })
   // Most packages of libp2p name this licence, but have no file with its text. TypeScript has one.

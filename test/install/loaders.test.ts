@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises'
+import { glob, readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { beforeAll, expect, test } from 'vitest'
 import { CJS, emptyFolder, projectWith, shell, writeFiles } from './project.ts'
@@ -162,5 +162,41 @@ test.each(['dist', 'dist/cjs'])(
     )
     for (const name of ['libp2p', '@chainsafe/libp2p-gossipsub', '@libp2p/tcp', 'uint8arrays', 'semver'])
       expect(components).toContainEqual(expect.objectContaining({ name, version: devDependencies[name] }))
+  },
+)
+
+/** Each package whose code is in the folder, as `name@version`. The bundler puts the path of each module before its code. */
+async function packagesIn(dist: string): Promise<string[]> {
+  const folders = new Set<string>()
+  for await (const file of glob('**/*.{js,cjs,mjs}', { cwd: dist, exclude: ['cjs/**'] })) {
+    const code = await readFile(join(dist, file), 'utf8')
+    for (const [folder] of code.matchAll(
+      /(?<=\/\/(?:#region)? )(?:node_modules\/(?:@[\w.-]+\/)?[\w.-]+\/)+/g,
+    ))
+      folders.add(folder)
+  }
+  const packages = await Promise.all(
+    [...folders].map(async (folder) => {
+      const { name, version } = JSON.parse(await readFile(`${folder}package.json`, 'utf8')) as Record<
+        string,
+        string
+      >
+      return `${name}@${version}`
+    }),
+  )
+  return [...new Set(packages)]
+}
+
+test.each(['dist', 'dist/cjs'])(
+  'the SBOM of %s lacks no package in its code, also in the status page',
+  async (folder) => {
+    const dist = join(project, 'node_modules/rollcall', folder)
+    const { components } = JSON.parse(await readFile(join(dist, 'sbom.cdx.json'), 'utf8')) as {
+      components: { name: string; version: string }[]
+    }
+    const listed = components.map(({ name, version }) => `${name}@${version}`)
+    const shipped = await packagesIn(dist)
+    for (const name of ['libp2p', 'preact']) expect(shipped).toContain(`${name}@${devDependencies[name]}`)
+    expect(shipped.filter((each) => !listed.includes(each))).toEqual([])
   },
 )
