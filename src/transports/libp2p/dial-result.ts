@@ -107,3 +107,18 @@ export function dialMessage(error: unknown): string {
   )
   return [...new Set(messages)].join('; ')
 }
+
+/**
+ * The message of a dial that got no answer, with its likely cause. The system accepts connections for a process that hangs. A dial
+ * does not always see that: libp2p may join it to an earlier dial, and the backlog of the port may be full.
+ *
+ * @param wasAccepted - this dial has seen that a host accepted its connection
+ */
+export function unreachableMessage(error: unknown, wasAccepted: boolean): string {
+  const message = dialMessage(error)
+  if (wasAccepted) return `${message}; its port accepts connections, so its process may hang or be paused`
+  const hasTimedOut = innermostErrors(error).some(({ name }) => name === 'TimeoutError')
+  return hasTimedOut
+    ? `${message}; its process may hang or be paused, or its host may be out of reach`
+    : message
+}

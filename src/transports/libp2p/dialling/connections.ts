@@ -12,16 +12,19 @@ import { beforeAbort } from '../../../base/time/waits.ts'
 import { mayDialName } from './address-kind.ts'
 import { isLoopback } from '../../../base/this-host.ts'
 import { endpointOf, multiaddrOf, peerIdOf, resolveHost, withoutPeerId } from '../addresses.ts'
-import { dialFailure, dialMessage, otherNodeIn, wasRefused, type DialResult } from '../dial-result.ts'
+import {
+  dialFailure,
+  dialMessage,
+  otherNodeIn,
+  unreachableMessage,
+  wasRefused,
+  type DialResult,
+} from '../dial-result.ts'
 import type { NodeOrigin } from '../origin/node-origin.ts'
 import { checkProcess, isAnyPortOpen } from './tcp-check.ts'
 import type { ConnectionLike, DialOptions } from '../stack/libp2p-node.ts'
 import type { PeerBook } from './peer-book.ts'
 import type { CheckedStack } from '../stack/stack-check.ts'
-
-/** The system accepts connections for a process even while that process does not run. */
-const MAY_HANG =
-  'its port accepts connections, but the process does not answer. It may hang, or be paused or overloaded'
 
 /** Time for one check of a peer. On a local network an answer takes a few ms. */
 const CHECK_TIMEOUT_MS = 1_000
@@ -119,7 +122,7 @@ export class Connections {
       return {
         ok: false,
         failure,
-        message: isSlow ? `${MAY_HANG} (${dialMessage(error)})` : dialMessage(error),
+        message: failure === 'unreachable' ? unreachableMessage(error, isSlow) : dialMessage(error),
         ...(isSlow && { isSlow }),
         ...(isRefused && { isRefused }),
       }

@@ -9,7 +9,11 @@ import {
   parseJoinAddress,
   resolveListenAddress,
 } from '../../../../src/transports/libp2p/addresses.ts'
-import { dialFailure, dialMessage } from '../../../../src/transports/libp2p/dial-result.ts'
+import {
+  dialFailure,
+  dialMessage,
+  unreachableMessage,
+} from '../../../../src/transports/libp2p/dial-result.ts'
 import { PeerBook } from '../../../../src/transports/libp2p/dialling/peer-book.ts'
 import { libp2pTransport } from '../../../../src/transports/libp2p/index.ts'
 import type { ConnectionLike } from '../../../../src/transports/libp2p/stack/libp2p-node.ts'
@@ -221,4 +225,12 @@ describe('dial errors', () => {
 
 test.each(['65536', '-1', '', 'x', '1e3'])('a multiaddr with the port %j has no endpoint', (port) => {
   expect(endpointOf(`/ip4/10.0.0.9/tcp/${port}`)).toBeUndefined()
+})
+
+test.each([
+  [{ name: 'TimeoutError', message: 'too late' }, true, /^too late; its port accepts connections.*may hang/],
+  [{ name: 'TimeoutError', message: 'too late' }, false, /^too late; .*may hang.*host may be out of reach$/],
+  [{ code: 'ECONNREFUSED', message: 'refused' }, false, /^refused$/],
+])('a dial that fails with %j (accepted: %s) says %s', (error, wasAccepted, message) => {
+  expect(unreachableMessage(new AggregateError([error]), wasAccepted)).toMatch(message)
 })

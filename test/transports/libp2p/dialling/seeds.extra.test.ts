@@ -210,7 +210,7 @@ describe('a secret', () => {
       node.transport.learn(other.transport.id, [`/ip4/127.0.0.1/tcp/${port}`])
       await until('the dial is slow', () => node.transport.dials!()[0]?.isSlow === true)
       await until('the peer is reported', () => node.events.problems.length > 0)
-      expect(node.events.problems[0]!.error.message).toMatch(/accepts connections.*may hang/)
+      expect(node.events.problems[0]!.error.message).toContain('its process may hang')
     },
   )
 
