@@ -34,7 +34,10 @@ export interface RecordOptions extends TableOptions {
 
 export interface LastSeen {
   readonly online: boolean
-  /** When the user came or left, in ms since the epoch. */
+  /**
+   * When the user came or left, in ms since the epoch. If the event of a leave was lost, it can be too early by the time since the
+   * last comparison that saw the user, or too late by `graceMs` plus `downPeriodMs`.
+   */
   readonly since: number
 }
 
