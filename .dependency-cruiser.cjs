@@ -154,7 +154,7 @@ module.exports = {
     only('calls/http', [
       REGISTRY_API,
       '^src/tracker/ports\\.ts$',
-      '^src/registry/(definition/definition|lookup/(query|selector)|versions/generation-cache)\\.ts$',
+      '^src/registry/(balance/balancer|definition/definition|lookup/(query|selector)|versions/generation-cache)\\.ts$',
       '^src/optional-packages/',
       '^node_modules/(denque|undici)/',
       '^(node:)?(buffer|crypto|async_hooks|diagnostics_channel|http2|net|stream|stream/web|util|zlib)$',

@@ -3,6 +3,7 @@ import { clearTimeout, setImmediate, setTimeout } from '../../base/timers.ts'
 import type { ServicePick } from '../../registry/api/lookups.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Instance } from '../../registry/api/types.ts'
+import { isAgreed } from '../../registry/balance/balancer.ts'
 import { endpointOf } from '../../registry/definition/address.ts'
 import { Connection } from './connection.ts'
 import type { GrpcTarget } from './target.ts'
@@ -122,7 +123,7 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
     }
     const { keyHeader } = source.target
     const key = keyHeader === undefined ? undefined : args.metadata.get(keyHeader).join()
-    if (source.target.lookup?.balance === 'owner') return this.#pickOwner(source, key, args)
+    if (isAgreed(source.target.lookup?.balance)) return this.#pickOwner(source, key, args)
     const tried: Instance[] = []
     for (
       let pick = this.#heldPick(key) ?? acquire(source, key, tried);

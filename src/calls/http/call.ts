@@ -174,8 +174,7 @@ export class Call {
     if (this.#redialAt !== undefined && this.#now >= this.#redialAt) this.#redialAt = undefined
     const isUsable = result.ok && (isUntried || this.#redialAt === undefined)
     // With only a part of the instances, a lookup names the wrong owner of a key. So `owner` also waits after a hit.
-    this.#waitsForSync =
-      selector.query.balance === 'owner' ? this.#expectsSync : !isUntried && this.#mayWaitForSync
+    this.#waitsForSync = selector.query.isAgreed ? this.#expectsSync : !isUntried && this.#mayWaitForSync
     if (this.#waitsForSync || (!isUsable && this.#mayWaitForInstance)) return undefined
     if (!isUsable) throw this.#missError(result.ok ? undefined : result.error)
     this.#redialAt = undefined

@@ -1,8 +1,8 @@
-import { argumentError } from '../../base/validation.ts'
-import { isDefinition, refuseLookalike } from '../../registry/definition/definition.ts'
+import { argumentError, isRecord } from '../../base/validation.ts'
+import { toServiceRef } from '../../registry/definition/definition.ts'
 import { nameOf } from '../../registry/lookup/query.ts'
 import type { Registry } from '../../registry/registry.ts'
-import type { ServiceDefinition, ServiceRef } from '../../registry/api/types.ts'
+import type { ServiceRef } from '../../registry/api/types.ts'
 import { toError } from '../../base/errors.ts'
 import { Caller } from './caller.ts'
 import { FailureTracer } from './failure-tracer.ts'
@@ -32,7 +32,7 @@ export interface ServiceFetch {
   /** `service://Billing/invoices/7` calls the service `Billing`. So does a URL from its response. Other URLs are fetched as usual. */
   (input: string | URL | Request, init?: ServiceRequestInit): Promise<Response>
   /** Calls a service by its definition. Its types and its schema apply, as in a lookup. */
-  <Service extends ServiceDefinition<object>>(
+  <Service extends Exclude<ServiceRef, string>>(
     service: Service,
     path: string,
     init?: ServiceRequestInit<Service>,
@@ -186,9 +186,11 @@ export function createServiceFetch(
 
   function serviceFetch(first: unknown, second?: unknown, third?: unknown): Promise<Response> {
     try {
-      if (typeof first !== 'string' && isDefinition(first))
-        return callService({ service: first, path: checkPath(second) }, third ?? undefined)
-      refuseLookalike(first)
+      // A `Request` and a `URL` have no name.
+      if (isRecord(first) && 'name' in first) {
+        const service = toServiceRef(first as unknown as ServiceRef)
+        return callService({ service, path: checkPath(second) }, third ?? undefined)
+      }
       return Promise.resolve(callUrl(first as Request, second ?? undefined))
     } catch (error) {
       return Promise.reject(toError(error))

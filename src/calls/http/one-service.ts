@@ -1,4 +1,5 @@
 import { queueMicrotask } from '../../base/timers.ts'
+import { isAgreed } from '../../registry/balance/balancer.ts'
 import { NOTHING } from '../../registry/definition/definition.ts'
 import type { ServiceDefinition } from '../../registry/api/types.ts'
 import type { Registry } from '../../registry/registry.ts'
@@ -39,7 +40,7 @@ export class OneService {
     const { functions } = this.definition
     if (functions === NOTHING || !this.#options.matchFunction || plan.lookup?.function !== undefined)
       return plan
-    if (plan.lookup?.balance === 'owner') return plan
+    if (isAgreed(plan.lookup?.balance)) return plan
     const fn = functionOfPath(path, basePath)
     return Object.hasOwn(functions, fn) ? { ...plan, lookup: { ...plan.lookup, function: fn } } : plan
   }

@@ -1,3 +1,4 @@
+import { usesKey } from '../../registry/balance/balancer.ts'
 import Denque from 'denque'
 import { queueMicrotask } from '../../base/timers.ts'
 import type { LookupHit } from '../../registry/api/lookups.ts'
@@ -49,9 +50,6 @@ interface Lookup {
 
 /** The need of a call that may use any instance, and the start of each kind. No id of an instance begins with it. */
 const ANY = ' '
-
-/** With these balances, a call waits for the chosen instance. */
-const PINNING: readonly string[] = ['hash', 'owner', 'first']
 
 /** A waiting call moves only between instances of one kind. Otherwise a canary would get a call whenever it has a free slot. */
 const kindOf = ({ query }: CallSelector, { service }: LookupHit): string =>
@@ -243,7 +241,7 @@ const areAlike = (selector: CallSelector, a: Takers, b: Takers): boolean =>
 /** What a call waits for: the id of one instance, a kind of instances, or `ANY`. */
 function needOf({ selector, chosen, avoided }: Wish): string {
   const [{ balance }, { id }, takers] = [selector.query, chosen.service, selector.takers()]
-  if (PINNING.includes(balance)) return id
+  if (usesKey(balance) || balance === 'first') return id
   const taker = takers.get(id)
   if (taker !== undefined) return kindOf(selector, taker)
   // The chosen instance is not among those that take any call. Either this call tests an instance with a reduced share,

@@ -4,7 +4,7 @@ import type { Duplex } from 'node:stream'
 import type { Dispatcher } from 'undici'
 import { performance } from '../../base/timers.ts'
 import { ERROR_CODES, RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
-import { usesKey } from '../../registry/balance/balancer.ts'
+import { isAgreed, usesKey } from '../../registry/balance/balancer.ts'
 import { withoutMapping } from '../../base/forwarded.ts'
 import { CallError } from '../http/attempts.ts'
 import type { Caller } from '../http/caller.ts'
@@ -123,11 +123,11 @@ export class Forwarding implements CallHandler {
   #planOf({ plan, keyHeader, urlKey }: Route, target: string, address: string): CallPlan {
     if (!usesKey(plan.lookup?.balance) || plan.lookup?.key !== undefined) return plan
     const inUrl = urlKey?.read(target) ?? ''
-    if (inUrl === '' && urlKey !== undefined && plan.lookup?.balance === 'owner')
+    if (inUrl === '' && urlKey !== undefined && isAgreed(plan.lookup?.balance))
       throw keyError(`needs ${urlKey.place}`)
     const { headers } = this.request
     const header = keyHeader === undefined ? '' : (headers[keyHeader]?.toString() ?? '')
-    if (header === '' && keyHeader !== undefined && plan.lookup?.balance === 'owner')
+    if (header === '' && keyHeader !== undefined && isAgreed(plan.lookup?.balance))
       throw new HttpError('ROLLCALL_INVALID_ARGUMENT', 400, `The request needs the header ${keyHeader}`)
     const key = inUrl || header || clientAddress(headers, address, this.#context.options.isTrusted)
     return { ...plan, lookup: { ...plan.lookup, key } }

@@ -1,5 +1,5 @@
 import { endpointOf, type Endpoint } from '../../registry/definition/address.ts'
-import { divide, isShifted, withoutZeroShare } from '../../registry/balance/lever-shares.ts'
+import { divide, hasOwnShare, isShifted, withoutZeroShare } from '../../registry/balance/lever-shares.ts'
 import type { Instance } from '../../registry/api/types.ts'
 
 /** An instance as a load balancer needs it. */
@@ -37,14 +37,13 @@ export function serversOf(
 /** Replaces the weights, so that each part of a lever `shift` gets its share. */
 function shifted(servers: readonly Server[]): Server[] {
   const wanted = withoutZeroShare(servers, ({ instance }) => instance)
-  const weighted = wanted.filter(({ weight }) => weight > 0)
-  return divide(weighted.length > 0 ? weighted : wanted, ({ instance }) => instance).flatMap(
-    ({ items, share }) => {
-      const total = items.reduce((sum, { weight }) => sum + weight, 0)
-      return items.map((server) => ({
-        ...server,
-        weight: share * (total === 0 ? 1 / items.length : server.weight / total),
-      }))
-    },
-  )
+  const hasAnyWeight = wanted.some(({ weight }) => weight > 0)
+  const used = wanted.filter(({ instance, weight }) => weight > 0 || !hasAnyWeight || hasOwnShare(instance))
+  return divide(used, ({ instance }) => instance).flatMap(({ items, share }) => {
+    const total = items.reduce((sum, { weight }) => sum + weight, 0)
+    return items.map((server) => ({
+      ...server,
+      weight: share * (total === 0 ? 1 / items.length : server.weight / total),
+    }))
+  })
 }

@@ -45,8 +45,11 @@ interface SchemaResult {
     | undefined
 }
 
-/** Names a service in a lookup: its name, or the result of `defineService`. A definition also gives types and a schema. */
-export type ServiceRef = string | ServiceDefinition<object>
+/**
+ * Names a service in a lookup: its name, the result of `defineService`, or a plain object such as `{ name, version }`. An object also
+ * gives the default requirement, types and a schema.
+ */
+export type ServiceRef = string | ServiceDefinition<object> | ServiceSpec<object>
 
 /** The type of the metadata of a service. For a name it is any JSON object. */
 export type MetadataOf<Service> = Service extends { readonly metadata: infer Metadata }

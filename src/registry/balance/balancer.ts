@@ -1,7 +1,13 @@
 import type { List } from '../../base/block-list.ts'
 import type { Balance, LookupHit } from '../api/lookups.ts'
 
-export const usesKey = (balance: Balance | undefined): boolean => balance === 'hash' || balance === 'owner'
+/**
+ * Whether all nodes must choose the same instance for a key. Then nothing counts that only one node knows: whether it can reach an
+ * instance, suspects its node, has seen it fail, or remembers it as a stale one.
+ */
+export const isAgreed = (balance: Balance | undefined): boolean => balance === 'owner'
+
+export const usesKey = (balance: Balance | undefined): boolean => balance === 'hash' || isAgreed(balance)
 
 export type Hits = List<LookupHit>
 

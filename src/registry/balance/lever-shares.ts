@@ -13,6 +13,10 @@ type Marked = Pick<Instance, 'levers'>
 export const isShifted = ({ levers }: Marked): boolean =>
   levers?.some(({ shift }) => shift !== undefined) === true
 
+/** Whether a lever `shift` names the version of an instance, and gives it calls. It then gets them at the weight 0 too. */
+export const hasOwnShare = ({ levers }: Marked): boolean =>
+  levers?.some(({ shift }) => shift?.of === 'version' && shift.percent > 0) === true
+
 /** Leaves out the instances at 0 %, unless there are no others. */
 export function withoutZeroShare<Item>(
   items: readonly Item[],

@@ -1,4 +1,4 @@
-import { keyOfVersion, OTHER_COPY, sharedByCopies } from '../../base/copies.ts'
+import { keyOfVersion, sharedByCopies } from '../../base/copies.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
 import { RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
 import { argumentError, checkKeys, isRecord } from '../../base/validation.ts'
@@ -13,6 +13,7 @@ import type {
   RetryOptions,
   ServiceDefinition,
   ServicePatch,
+  ServiceRef,
   ServiceSpec,
 } from '../api/types.ts'
 
@@ -204,18 +205,27 @@ function isEmpty(record: object): boolean {
   return true
 }
 
-/** Whether `defineService` made this value. */
-export const isDefinition = (spec: unknown): spec is ServiceDefinition =>
+const isDefinition = (spec: unknown): spec is ServiceDefinition =>
   givenFunctions.has(spec as ServiceDefinition)
 
-/** Throws `ROLLCALL_INVALID_ARGUMENT` if a value looks like a definition, but `defineService` did not make it. */
-export function refuseLookalike(value: unknown): void {
-  if (!isRecord(value) || isDefinition(value) || !SPEC_FIELDS.every((field) => field in value)) return
-  throw argumentError(
-    'The service',
-    value,
-    `it is a copied definition, which needs defineService again. Or it ${OTHER_COPY}`,
+/** Checking a plain description takes far longer than a lookup, so the result is kept. */
+const definitionsOfSpecs = new WeakMap<object, ServiceDefinition>()
+
+/** Checks a plain description as `defineService` does. Returns a definition, and any value that is no object, as it is. */
+export function toServiceRef(service: ServiceRef): string | ServiceDefinition {
+  if (typeof service !== 'object' || isDefinition(service) || !isRecord(service)) return service as string
+  const known = definitionsOfSpecs.get(service)
+  // The program may have changed its object. A lookup reads only these fields.
+  if (
+    known !== undefined &&
+    known.name === service.name &&
+    known.version === service.version &&
+    known.schema === service.schema
   )
+    return known
+  const definition = defineService(service as ServiceSpec)
+  definitionsOfSpecs.set(service, definition)
+  return definition
 }
 
 function checkFields(spec: ServiceSpec, maxBytes: number): void {

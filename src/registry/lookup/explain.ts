@@ -43,7 +43,7 @@ export function explainService(
   down: Iterable<ServiceEntry>,
   lookUp?: (query: Query) => LookupResult,
 ): { readonly visible: Explanation[]; readonly hidden: Explanation[] } {
-  const failures = query.balance === 'owner' ? NO_OUTLIERS : calls
+  const failures = query.isAgreed ? NO_OUTLIERS : calls
   const { returned, verdicts } = judgeVisible(query, index, failures, lookUp)
   const ofCalls = query.ofCalls && judgeVisible(forCalls(query), index, failures, lookUp).verdicts
   const hidden = new Map<string, ServiceEntry>()
@@ -90,7 +90,7 @@ function judgeVisible(
     const best = peers?.best ?? chosen[0]
     const lowest = peers?.lowest ?? lowestVersion
     const verdict = judge(query, entry, versionOf(entry.meta.version), nodes)
-    const suspicion = query.balance === 'owner' ? undefined : nodes.suspicionOf(entry.node)
+    const suspicion = query.isAgreed ? undefined : nodes.suspicionOf(entry.node)
     let reason: VisibleReason
     if (verdict === 'state' && entry.meta.state === 'unready' && isOutOfService(entry))
       reason = 'out-of-service'

@@ -2,7 +2,7 @@ import type { Instance } from '../api/types.ts'
 import { SERVICE_DEFAULTS } from '../definition/definition.ts'
 import { instanceId, type ServiceEntry } from '../definition/instance.ts'
 import type { Outliers } from '../balance/call-tracker.ts'
-import { divide, isShifted, withoutZeroShare, type Part } from '../balance/lever-shares.ts'
+import { divide, hasOwnShare, isShifted, withoutZeroShare, type Part } from '../balance/lever-shares.ts'
 import type { NodeView } from '../state/node-states.ts'
 import { compareVersions, versionOf } from '../versions/version.ts'
 import { isAboutReach, judge, usesWeights, type Query, type Verdict } from './query.ts'
@@ -28,15 +28,13 @@ export interface Group extends Traits {
 
 export function traitsOf(query: Query, entry: ServiceEntry, nodes: NodeView, calls: Outliers): Traits {
   const { version, weight = SERVICE_DEFAULTS.weight, zone } = entry.meta
-  // All nodes must agree on the owner of a key. So it does not matter whether this node can reach an instance, suspects
-  // its node, or has seen it fail.
-  const isOwner = query.balance === 'owner'
+  const { isAgreed } = query
   const judged = judge(query, entry, versionOf(version), nodes)
-  const verdict = isOwner && isAboutReach(judged) ? 'eligible' : judged
+  const verdict = isAgreed && isAboutReach(judged) ? 'eligible' : judged
   const matches = verdict === 'eligible'
-  const isTrusted = matches && (isOwner || nodes.suspicionOf(entry.node) === undefined)
+  const isTrusted = matches && (isAgreed || nodes.suspicionOf(entry.node) === undefined)
   const hasWeight = weight > 0
-  const isOutlier = matches && !isOwner && calls.outliers > 0 && calls.isOutlier(instanceId(entry))
+  const isOutlier = matches && !isAgreed && calls.outliers > 0 && calls.isOutlier(instanceId(entry))
   const isNear = zone === query.zone
   const levers = entry.levers?.filter(({ shift }) => shift !== undefined) ?? NO_MARKS
   const flags = +isTrusted + 2 * +hasWeight + 4 * +isOutlier + 8 * +isNear
@@ -65,7 +63,7 @@ export function narrow(query: Query, groups: readonly Group[]): readonly Part<Gr
   if (!usable.some(isShifted)) return asPart(choose(query, withVersions(query, usable)))
   // Each part is narrowed down by itself. A part whose calls all fail loses its share.
   return divide(withoutOutliers(usable), itself).map(({ items, share }) => ({
-    items: choose(query, withVersions(query, items)),
+    items: choose(query, withVersions(query, usesWeights(query) ? withWeight(items) : items)),
     share,
   }))
 }
@@ -82,9 +80,10 @@ const asPart = (items: readonly Group[]): Part<Group>[] => (items.length === 0 ?
 function usableOf(query: Query, groups: readonly Group[]): readonly Group[] {
   const trusted = prefer(groups.filter(matches), ({ isTrusted }) => isTrusted)
   const wanted = withoutZeroShare(trusted, itself)
-  return (usesWeights(query) ? withWeight(wanted) : wanted).toSorted((a, b) =>
-    compareVersions(b.version, a.version),
-  )
+  const weighted = usesWeights(query) ? withWeight(wanted) : wanted
+  return wanted
+    .filter((group) => weighted.includes(group) || hasOwnShare(group))
+    .toSorted((a, b) => compareVersions(b.version, a.version))
 }
 
 /**

@@ -33,6 +33,7 @@ import { SelectorPool } from './selector-pool.ts'
 import { serviceList } from './service-list.ts'
 import { Waiters } from './waiters.ts'
 import type { RegistryNode } from '../api/node.ts'
+import { isAgreed } from '../balance/balancer.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'
 import { readEntry, SERVICE_TOPIC, type ServiceEntry } from '../definition/instance.ts'
 import type { Authorizer } from '../stages/authorizer.ts'
@@ -107,7 +108,7 @@ export class Lookups implements Observer {
   owns(service: ServiceRef, requirement: string | undefined, options: LookupOptions): boolean {
     checkOptions(options, LOOKUP_FIELDS)
     const { balance = 'owner' } = options
-    if (balance !== 'owner')
+    if (!isAgreed(balance))
       throw argumentError(
         'The option balance',
         balance,

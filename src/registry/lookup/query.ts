@@ -1,8 +1,8 @@
 import type { NodeId } from '../../core/frame.ts'
 import { labelFault } from '../../core/name.ts'
-import { argumentError, checkOptions, MAX_TIMER_MS } from '../../base/validation.ts'
+import { argumentError, checkOptions, isRecord, MAX_TIMER_MS } from '../../base/validation.ts'
 import { isOnForeignBridge, type Addressed } from '../definition/bridges.ts'
-import { isDefinition, refuseLookalike } from '../definition/definition.ts'
+import { toServiceRef } from '../definition/definition.ts'
 import { hasCapability, hasFunction, metadataOf, stateOf } from '../definition/instance.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
 import { isLocalAddress } from '../definition/local-addresses.ts'
@@ -11,7 +11,7 @@ import type { MetadataSchema, ServiceRef } from '../api/types.ts'
 import type { Requirement, Requirements } from '../versions/requirement.ts'
 import { functionNameFault, MAX_NAME_BYTES, numberFault, stateFault } from '../definition/validation.ts'
 import type { Fault } from '../definition/validation.ts'
-import { usesKey } from '../balance/balancer.ts'
+import { isAgreed, usesKey } from '../balance/balancer.ts'
 import { failingField, filterFault, readFilter, type MetadataRules } from './metadata-filter.ts'
 import type { Balance, LookupOptions, PrereleasePolicy, StalePolicy, VersionPolicy } from '../api/lookups.ts'
 import type { SemVer } from '../versions/version.ts'
@@ -47,6 +47,8 @@ export interface Query extends VersionRules {
   /** The rules of `acquire`. Undefined if they are those of a plain lookup. */
   readonly ofCalls: VersionRules | undefined
   readonly balance: Balance
+  /** See `isAgreed`. */
+  readonly isAgreed: boolean
   /** Default key for the balances `hash` and `owner`. */
   readonly key: string | undefined
   readonly stale: StalePolicy
@@ -102,9 +104,8 @@ export const LOOKUP_DEFAULTS = {
 export const defaultVersions = ({ balance, minShare }: LookupOptions): VersionPolicy =>
   usesKey(balance) && minShare === undefined ? 'all' : LOOKUP_DEFAULTS.versions
 
-/** Which instances are stale depends on what one node has seen, so they own no keys. */
 export const defaultStale = ({ balance }: LookupOptions, context: QueryContext): StalePolicy =>
-  balance === 'owner' ? 'fail-closed' : context.stale
+  isAgreed(balance) ? 'fail-closed' : context.stale
 
 /** With this share, an instance of a new version gets at most twice its usual load. */
 const SAFE_MIN_SHARE = 0.5
@@ -117,7 +118,7 @@ function versionRulesOf(
   { safeRollouts }: QueryContext,
 ): VersionRules & Pick<Query, 'ofCalls'> {
   const plain = { minShare: minShare ?? 0, skipsUnusable: false }
-  if (safeRollouts === false || versions === 'all' || balance === 'owner')
+  if (safeRollouts === false || versions === 'all' || isAgreed(balance))
     return { ...plain, ofCalls: undefined }
   const safe = { minShare: minShare ?? SAFE_MIN_SHARE, skipsUnusable: true }
   return safeRollouts === true || plain.minShare > 0
@@ -131,16 +132,17 @@ export const forCalls = (query: Query): Query =>
 
 export const usesWeights = ({ balance }: Query): boolean => balance === 'weighted' || usesKey(balance)
 
-/** The name of a service. Anything else is returned as it is, for the error message. */
-export const nameOf = (service: ServiceRef): string =>
-  typeof service !== 'string' && isDefinition(service) ? service.name : (service as string)
+const isDescribed = (service: ServiceRef): service is Exclude<ServiceRef, string> => isRecord(service)
+
+/** The name of a service. A value that is no object is returned as it is, for the error message. */
+export const nameOf = (service: ServiceRef): string => (isDescribed(service) ? service.name : service)
 
 export const schemaOf = (service: ServiceRef): MetadataSchema | undefined =>
-  typeof service === 'string' ? undefined : service.schema
+  isDescribed(service) ? service.schema : undefined
 
 /** A definition stands for its own version, as a bare version. */
 export const requirementOf = (service: ServiceRef, given: string | undefined): string | undefined =>
-  given === undefined && typeof service !== 'string' && isDefinition(service) ? service.version : given
+  given === undefined && isDescribed(service) ? service.version : given
 
 /** npm's requirement for any version. */
 const ANY_VERSION = '*'
@@ -151,11 +153,11 @@ const ANY_VERSION = '*'
  */
 export function readQuery(
   context: QueryContext,
-  service: ServiceRef,
+  named: ServiceRef,
   given: string | undefined,
   options: LookupOptions = NO_OPTIONS,
 ): Query {
-  refuseLookalike(service)
+  const service = toServiceRef(named)
   const name = nameOf(service)
   checkName('The name of the service', name)
   checkOptions(options, LOOKUP_FIELDS)
@@ -195,7 +197,7 @@ export function readQuery(
     maxStaleMs: maxStaleMs === undefined ? undefined : maxStaleFault(stale, maxStaleMs),
   }
   for (const option of LOOKUP_FIELDS) {
-    const fault = faults[option] ?? (balance === 'owner' ? ownerFault(option, options[option]) : undefined)
+    const fault = faults[option] ?? (isAgreed(balance) ? ownerFault(option, options[option]) : undefined)
     if (fault !== undefined) throw argumentError(`The option ${option}`, options[option], fault)
   }
   const text = requirementOf(service, given)
@@ -218,6 +220,7 @@ export function readQuery(
     givenMinShare: minShare,
     ...versionRulesOf(balance, versions, minShare, context),
     balance,
+    isAgreed: isAgreed(balance),
     key,
     stale,
     maxStaleMs: stale === 'keep-last' ? (maxStaleMs ?? context.maxStaleMs) : 0,

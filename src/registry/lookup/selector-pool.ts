@@ -3,6 +3,7 @@ import type { Random } from '../../base/time/clock.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'
 import { isRecord } from '../../base/validation.ts'
 import { GenerationCache } from '../versions/generation-cache.ts'
+import { toServiceRef } from '../definition/definition.ts'
 import { instanceId, type ServiceEntry } from '../definition/instance.ts'
 import { newLookupCounts, type LookupCounts } from './lookup-counts.ts'
 import { filterKey, isSameFilter } from './metadata-filter.ts'
@@ -110,7 +111,8 @@ export class SelectorPool {
     return this.#get(service, requirement, options).query
   }
 
-  #get(service: ServiceRef, given: string | undefined, options: LookupOptions | undefined): Selector {
+  #get(named: ServiceRef, given: string | undefined, options: LookupOptions | undefined): Selector {
+    const service = toServiceRef(named)
     const requirement = requirementOf(service, given)
     const prepared = this.#byName.get(nameOf(service))
     const plain = prepared?.plain

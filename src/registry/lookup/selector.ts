@@ -80,7 +80,7 @@ export class Selector implements ServiceSelector {
     if (this.#edition !== this.#index.edition || this.#isStale) this.#refresh()
     const hits = this.#hits
     if (hits.length === 0) return this.#missed(this.#miss)
-    if (key !== undefined && this.query.balance === 'owner') return this.#ownerOf(key)
+    if (key !== undefined && this.query.isAgreed) return this.#ownerOf(key)
     if (this.#isStale) this.#counts.stale++
     else this.#counts.found++
     const moved = key === undefined ? undefined : this.#nextOfMoved(key)
@@ -148,7 +148,7 @@ export class Selector implements ServiceSelector {
 
   /** The first half of `acquire`. It counts no call as in flight, so its result may stay unused. */
   choose(key: string | undefined, tried?: readonly string[]): LookupResult {
-    if (tried === undefined || tried.length === 0 || this.query.balance === 'owner') return this.next(key)
+    if (tried === undefined || tried.length === 0 || this.query.isAgreed) return this.next(key)
     return this.#nextUntried(key, tried) ?? this.next(key)
   }
 
@@ -161,9 +161,7 @@ export class Selector implements ServiceSelector {
   takers(): ReadonlyMap<string, LookupHit> {
     if (this.#edition !== this.#index.edition || this.#isStale) this.#refresh()
     const reduced =
-      this.#isStale || this.query.balance === 'owner'
-        ? undefined
-        : this.#calls.shares.reducedOf(this.query.name)
+      this.#isStale || this.query.isAgreed ? undefined : this.#calls.shares.reducedOf(this.query.name)
     return (reduced === undefined ? this.#answer : this.#detour.answerWithout(reduced)).hitsById
   }
 

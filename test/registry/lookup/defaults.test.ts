@@ -131,7 +131,7 @@ describe('weights', () => {
     },
   )
 
-  test('of 0 get no share of a lever shift, unless the others are at 0 %', async () => {
+  test('of 0 get the share of a lever shift, and all calls if the others are at 0 %', async () => {
     const { registry, lookups, calls } = await setUp(['1.0.0', '1.1.0 0'])
     registry.levers.pull({
       kind: 'shift',
@@ -142,8 +142,8 @@ describe('weights', () => {
       scope: 'node',
       reason: 'canary',
     })
-    expect([lookups(), calls()]).toEqual(Array(2).fill([100, 0]))
-    expect(registry.explain('Web').map(({ reason }) => reason)).toEqual(['weight', 'returned'])
+    expect([lookups(), calls()]).toEqual(Array(2).fill([90, 10]))
+    expect(registry.explain('Web').map(({ reason }) => reason)).toEqual(['returned', 'returned'])
     registry.levers.pull({
       kind: 'shift',
       service: 'Web',

@@ -110,12 +110,48 @@ describe('a definition in place of a name', () => {
     expect(registry.explain(odd)[0]?.text).toContain(text)
   })
 
-  test('refuses what is no schema, and what is no definition', async () => {
-    const { registry } = await registryWith({})
+  test('refuses what is no schema', () => {
     expect(() => defineService({ name: 'a', version: '1.0.0', schema: {} as never })).toThrow(
       'must be a Standard Schema',
     )
-    expect(() => registry.lookup({ ...billing })).toThrow('it is a copied definition')
+  })
+})
+
+describe('a plain object in place of a definition', () => {
+  test('works in every method that takes a definition', async () => {
+    const { registry } = await registryWith({ region: 'eu' })
+    const plain = { name: 'Billing', version: '2.0.0' }
+    const found = [
+      registry.lookup(plain).service,
+      registry.acquire(plain).service,
+      registry.select(plain).next().service,
+      registry.lookupAll(plain)[0],
+      await registry.waitFor(plain),
+      (await registry.watch(plain)[Symbol.asyncIterator]().next()).value.instances[0],
+      registry.explain(plain)[0].instance,
+      registry.why(plain).explanations[0].instance,
+      registry.lookup({ ...billing }).service,
+    ]
+    expect(addressesOf(found)).toEqual(found.map(() => 'h:1'))
+    expect(registry.owns(plain, undefined, { key: 'k' })).toBe(true)
+  })
+
+  test('is read again when the program changes it', async () => {
+    const { registry } = await registryWith({ region: 'asia' })
+    const plain = { name: 'Billing', version: '2.0.0', schema: undefined }
+    expect(registry.lookup(plain).ok).toBe(true)
+    expect(registry.lookup(Object.assign(plain, { schema: billing.schema })).error).toBe('noinstance')
+    expect(registry.lookup(Object.assign(plain, { version: '3.0.0' })).error).toBe('noversion')
+    expect(registry.lookup(Object.assign(plain, { name: 'Other' })).error).toBe('noservice')
+  })
+
+  test('is checked, also after an equal lookup has succeeded', async () => {
+    const { registry } = await registryWith({})
+    const { service } = registry.lookup('Billing')
+    expect(() => registry.lookup({ name: 'Billing' })).toThrow(
+      'version of the service "Billing" is undefined',
+    )
+    expect(() => registry.lookup(service)).toThrow('The service has an unknown field "id"')
   })
 })
 

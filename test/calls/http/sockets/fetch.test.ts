@@ -130,6 +130,8 @@ describe('the choice of the instance', () => {
       schema: z.object({ region: z.literal('eu') }),
     })
     expect(await textOf(fetch(web, '/', { requirement: '*', metadata: { region: 'eu' } }))).toBe('one')
+    const plain = { name: 'Web', version: '1.0.0' }
+    expect(await textOf(fetch(plain, '/', { metadata: { region: 'eu' } }))).toBe('one')
     // @ts-expect-error The service has no such region.
     expect((await failureOf(fetch(web, '/', { metadata: { region: 'us' } }))).code).toBe(
       'ROLLCALL_CALL_NOINSTANCE',

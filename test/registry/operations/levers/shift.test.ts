@@ -143,14 +143,42 @@ test('Traefik and Envoy get the shares as weights', async () => {
   })
 })
 
-test('other tools give weight 0 no share of a shift, as lookups do', async () => {
+test('a version of weight 0 gets its share, in lookups, calls and other tools', async () => {
   await withNode((node) => {
-    const [canary] = offer(node, '2.0.0', '1.0.0')
-    canary.update({ weight: 0 })
+    const [canary, , standby] = offer(node, '2.0.0', '1.0.0', '1.0.0')
+    for (const each of [canary, standby]) each.update({ weight: 0 })
     shiftVersion(node, '2.0.0', 20)
     const servers = serversOf(node.registry.lookupAll('Billing'), () => true)
-    expect(servers.map(({ endpoint }) => endpoint.port)).toEqual([2])
-    expect(shares(node, 'version')).toEqual({ '1.0.0': 100 })
+    expect(servers.map(({ endpoint, weight }) => [endpoint.port, weight])).toEqual([
+      [1, 250],
+      [2, 1_000],
+    ])
+    expect(shares(node, 'address')).toEqual({ 'host:1': 20, 'host:2': 80 })
+    expect(percentages(() => node.registry.acquire('Billing').result, 'address')).toEqual({
+      'host:1': 20,
+      'host:2': 80,
+    })
+    expect(reasons(node)).toEqual(['returned', 'returned', 'weight'])
+  })
+})
+
+test('within a shifted version, an instance of weight 0 gets calls only if no other has a weight', async () => {
+  await withNode((node) => {
+    const [idle] = offer(node, '2.0.0', '2.0.0', '1.0.0')
+    idle.update({ weight: 0 })
+    shiftVersion(node, '2.0.0', 20)
+    expect(shares(node, 'address')).toEqual({ 'host:2': 20, 'host:3': 80 })
+    const servers = serversOf(node.registry.lookupAll('Billing'), () => true)
+    expect(servers.map(({ endpoint }) => endpoint.port)).toEqual([2, 3])
+  })
+})
+
+test('a shift of a zone gives no calls to instances of weight 0', async () => {
+  await withNode((node) => {
+    const [idle] = offer(node, '1.0.0 a', '1.0.0 b')
+    idle.update({ weight: 0 })
+    shiftZone(node, 'a', 20)
+    expect(shares(node, 'zone')).toEqual({ b: 100 })
   })
 })
 
