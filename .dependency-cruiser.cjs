@@ -43,6 +43,7 @@ const REGISTRY_FOLDERS = [
   'observers',
   'registration',
   'lifecycle',
+  'holds',
   'operations/journal',
   'operations/levers',
   'operations/doctor',

@@ -125,6 +125,7 @@ export type {
   ViewedPubSubs,
   ViewedService,
 } from './registry/operations/doctor/types.ts'
+export type { Hold, HoldOptions } from './registry/api/holds.ts'
 export type { ServiceWatch, Since, Snapshot, WatchOptions } from './registry/api/watches.ts'
 export { optionsFromEnv } from './node/settings/environment.ts'
 export type { EnvOptions } from './node/settings/environment.ts'

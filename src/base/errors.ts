@@ -20,6 +20,7 @@ export const ERROR_CODES = {
   ROLLCALL_NOT_TRACKED: 'The monitor does not track this topic and key.',
   ROLLCALL_MONITOR_CLOSED: 'The monitor or the registration has ended.',
   ROLLCALL_CLOSED: 'The node is closed or closing.',
+  ROLLCALL_NOT_OWNER: 'This process cannot hold the key, or must release it. Callers should try again.',
   ROLLCALL_WAIT_TIMEOUT: 'No matching instance appeared in time.',
   ROLLCALL_JOIN_TIMEOUT: 'No other node was up within joinTimeoutMs. The node has closed.',
   ROLLCALL_JOIN_FAILED:

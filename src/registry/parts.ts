@@ -4,6 +4,7 @@ import { inBackground } from '../base/time/system.ts'
 import type { Readiness } from '../tracker/readiness.ts'
 import type { RegistryNode } from './api/node.ts'
 import { CallTracker } from './balance/call-tracker.ts'
+import { Holds } from './holds/holds.ts'
 import { Dependents } from './lifecycle/dependents.ts'
 import { Lifecycle } from './lifecycle/lifecycle.ts'
 import { StopRequests } from './lifecycle/stop-requests.ts'
@@ -25,6 +26,7 @@ import { Registrations } from './registration/registrations.ts'
 import { Authorizer } from './stages/authorizer.ts'
 import { Line } from './stages/line.ts'
 import { followTracker } from './stages/tracker-causes.ts'
+import { claimsIn } from './state/claims.ts'
 import { ServiceIndex } from './state/service-index.ts'
 import { Watches } from './watch/watches.ts'
 
@@ -43,6 +45,7 @@ export class RegistryParts {
   readonly dependents: Dependents
   readonly lifecycle: Lifecycle
   readonly stopRequests: StopRequests
+  readonly holds: Holds
   readonly journal: Journal
   readonly unavailable: UnavailableServices
   readonly levers: LeverDesk
@@ -63,7 +66,11 @@ export class RegistryParts {
     // No two lives of a node share an incarnation, and no two nodes share an id.
     const epoch = `${tracker.id}/${this.incarnation}`
 
-    const index = (this.index = new ServiceIndex(clock, (name) => this.announcer.returnsStale(name)))
+    const index = (this.index = new ServiceIndex(
+      clock,
+      (name) => this.announcer.returnsStale(name),
+      claimsIn(local),
+    ))
     const authorizer = new Authorizer(options.authorize, local)
     const overrides = new Overlay(index, clock, () => this.levers.apply())
     const line = (this.line = new Line({ ...local, authorizer, overrides, index }))
@@ -116,6 +123,16 @@ export class RegistryParts {
       beforeEnd: () => this.stopRequests.dropIdleListeners(),
     })
     this.stopRequests = new StopRequests(this.lifecycle, registrations, clock)
+    this.holds = new Holds({
+      ...core,
+      calls: this.calls,
+      joining: this.lookups.joining,
+      majority: this.lookups.majority,
+      lifecycle: this.lifecycle,
+      registrations,
+      graceMs: () => this.stopRequests.graceMs,
+      flushSoon: () => registrations.flushAfterTurn(),
+    })
 
     const journal = (this.journal = new Journal(core))
     const unavailable = (this.unavailable = new UnavailableServices(index, clock))
@@ -141,7 +158,8 @@ export class RegistryParts {
       this.lifecycle.trackerClosed(reason)
     })
     // Whatever a listener asks agrees with its event, because the announcer is the last.
-    this.line.start([this.journal, this.unavailable, this.lookups, this.watches, this.announcer])
+    this.line.start([this.journal, this.unavailable, this.lookups, this.holds, this.watches, this.announcer])
+    this.holds.start()
     this.#audit.start()
     this.levers.start()
   }
@@ -151,6 +169,7 @@ export class RegistryParts {
     this.#audit.stop()
     this.lookups.rejectWaiters(reason)
     this.watches.close()
+    this.holds.close()
     await this.local.tracker.close()
     this.levers.stop()
     this.doctor.close()

@@ -13,6 +13,7 @@ import type { Examination, ExamineOptions, PubSubStatus } from './operations/doc
 import { REGISTRY_EVENTS, type RegistryEvents } from './api/events.ts'
 import { readHistory } from './operations/journal/history.ts'
 import type { NodeState, RegistryNode } from './api/node.ts'
+import type { Hold, HoldOptions } from './api/holds.ts'
 import type { Levers } from './api/levers.ts'
 import type {
   HistoryOptions,
@@ -253,10 +254,10 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
    * and the filters that the callers use. Throws as `lookup`, or if `balance` is another one.
    *
    * It is false while this node is joining, because it would then take the keys of the instances that it does not know yet. A
-   * node is joining until `whenReady` resolves. If its seeds include itself and none of the others answers, it counts as the
-   * first node of its cluster after 10 s.
+   * node is joining until `whenReady` resolves, or until `serve` counts it as the first of its cluster. Without `serve`, that takes
+   * 10 s if its seeds include itself and none of the others answers. It is also false on the smaller side of a split, as in `hold`.
    *
-   * This is no lock. Two nodes can both own a key while their lists differ: for a moment after each change, in a partition, after
+   * Use `hold` to work on a key. Two nodes can both own a key while their lists differ: for a moment after each change, in a partition, after
    * a pause of the process, during a freeze, and with another `authorize` or a lever for one node only.
    */
   owns<S extends ServiceRef>(
@@ -265,6 +266,36 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
     options: LookupOptions<S> & { readonly key: string },
   ): boolean {
     return this.#parts.lookups.owns(service, requirement, options)
+  }
+
+  /**
+   * Makes this process the only one that works on a key of a service, until it releases the hold. It needs an instance of the service
+   * in this registry. Only the name of `service` counts: all ready instances share the keys, whatever their versions.
+   *
+   * A free key belongs to the instance that a lookup with the balance `owner` returns. A held key stays with its holder, and such
+   * lookups follow it. If the key belongs here, this method waits until the previous holder has released it, also one in this process.
+   * It also waits while this node is joining, and while another node that may have taken the key does not answer.
+   *
+   * The signal of the hold aborts when its instance is not ready any more, when the registry closes, and when it meets an older hold
+   * of the key. It also aborts when this node has heard fewer than half of the nodes of the service for half of `downPeriodMs`. A stop
+   * waits for the release until `graceMs`. Levers for one node and a freeze have no effect on holds.
+   *
+   * Rejects with `ROLLCALL_NOT_OWNER` if the key belongs elsewhere, after half a second in which news of a change may arrive. With
+   * `wait`, it waits instead, and resolves with undefined if the instance drains or ends first. Also rejects with the reason of
+   * `signal`, with `ROLLCALL_INVALID_ARGUMENT`, with `ROLLCALL_CLOSED` unless it has `wait`, or with `ROLLCALL_LIMIT_EXCEEDED`: each
+   * hold is an entry of the tracker, so its key can have 256 bytes.
+   *
+   * @example
+   * using hold = await registry.hold(Documents, id)
+   */
+  hold(
+    service: ServiceRef,
+    key: string,
+    options?: HoldOptions & { readonly wait?: false | undefined },
+  ): Promise<Hold>
+  hold(service: ServiceRef, key: string, options: HoldOptions): Promise<Hold | undefined>
+  hold(service: ServiceRef, key: string, options: HoldOptions = {}): Promise<Hold | undefined> {
+    return this.#parts.holds.hold(service, key, options)
   }
 
   /** @internal Why this lookup finds nothing, as sentences for an error. */

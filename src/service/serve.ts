@@ -90,6 +90,8 @@ export async function serve<Metadata extends object>(
   const { lifecycle } = registry
   const isLate = lifecycle.isShutDown
   let endReport = (): void => undefined
+  const isFirstNode = firstNodeRule(registry, aloneMs)
+  registry.lookups.joining.setFirstNodeRule(service.name, isFirstNode)
   try {
     registration = registry.registerServed(
       simulated === undefined ? service : { ...service, address: simulated.address },
@@ -98,8 +100,7 @@ export async function serve<Metadata extends object>(
     endReport = reportLongWait(registry, registration)
     if (registration.active) registration.endSignal.addEventListener('abort', closeServer)
     else closeServer()
-    if (await registration.whenReadyOrFirst(observation, firstNodeRule(registry, aloneMs)))
-      served = registration
+    if (await registration.whenReadyOrFirst(observation, isFirstNode)) served = registration
     else if (!registration.isDraining && !lifecycle.isShutDown) throw endedEarly(registry, service.name)
   } catch (error) {
     registration?.unregister()

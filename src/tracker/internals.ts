@@ -18,7 +18,10 @@ import type { Views } from './views/views.ts'
 export interface TrackerInternals {
   readonly clock: Clock
   readonly ticks: SharedTicks
-  readonly options: Pick<ResolvedTrackerOptions, 'broadcastPeriodMs' | 'downPeriodMs' | 'maxMetaBytes'>
+  readonly options: Pick<
+    ResolvedTrackerOptions,
+    'broadcastPeriodMs' | 'downPeriodMs' | 'maxMetaBytes' | 'maxKeyBytes'
+  >
   readonly transport: NetworkFacts & Pick<AccessControl, 'accessFingerprints'>
   readonly progress: Progress
   /** Asks other nodes what they believe, and answers them. */

@@ -68,6 +68,15 @@ const REGISTRY = {
     ({ registry }) => registry.lookup('S', undefined, { prerelease: 'maybe' as never }),
   ],
   select: withOptions(({ registry }, options) => registry.select('S', undefined, options)),
+  hold: [
+    ...withOptions(({ registry }, options) => registry.hold('S', 'k', options)),
+    ({ registry }) => registry.hold('Other', 'k'),
+    ({ registry }) => registry.hold(undefined as never, 'k'),
+    ({ registry }) => registry.hold('S', ''),
+    ({ registry }) => registry.hold('S', 7 as never),
+    ({ registry }) => registry.hold('S', 'k', { wait: 'yes' as never }),
+    ({ registry }) => registry.hold('S', 'k', { signal: {} as never }),
+  ],
   owns: [
     ({ registry }) => registry.owns('S', undefined, { key: 'k', nonsense: 1 } as never),
     ({ registry }) => registry.owns('S', undefined, undefined as never),

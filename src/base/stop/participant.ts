@@ -20,6 +20,11 @@ const KINDS = {
   grpcServers: ['gRPC server, with any open calls', 'gRPC servers, with any open calls', MORE_TIME],
   proxied: ['request through the proxy', 'requests through the proxy', MORE_TIME],
   tunnels: ['WebSocket through the proxy', 'WebSockets through the proxy', 'Let their clients reconnect'],
+  holds: [
+    'hold of a key',
+    'holds of keys',
+    'Release a hold when its signal aborts, and before you await a stop',
+  ],
   untils: ['unfinished function "until"', 'unfinished functions "until"', MORE_TIME],
 } as const
 

@@ -14,6 +14,9 @@ export type RegistryNode = Pick<
   | 'thaw'
   | 'stalled'
   | 'nodeInfo'
+  | 'has'
+  | 'progress'
+  | 'closeHooks'
   | 'afterEvents'
   | 'pubsub'
 >

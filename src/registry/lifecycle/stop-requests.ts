@@ -43,6 +43,11 @@ export class StopRequests {
       .then(() => (lifecycle.state === 'ended' ? this.#finished.promise : undefined))
   }
 
+  /** That of a call without options, ms. */
+  get graceMs(): number {
+    return this.#timesOf({}).graceMs
+  }
+
   /** See `registry.shutdown`. */
   shutdown(options: ShutdownOptions): Promise<void> {
     const { signals, after, ...drain } = checkShutdown(options)

@@ -11,6 +11,8 @@ export class Joining {
   readonly #waiting = new Set<() => void>()
   #timer: Timer | undefined
   #hasJoined = false
+  /** By service. */
+  readonly #firstNodeRules = new Map<string, () => boolean>()
 
   constructor(parts: JoiningParts) {
     this.#parts = parts
@@ -18,11 +20,23 @@ export class Joining {
 
   /** True until the node is first ready, except while it seems to be the first of its cluster. */
   get isJoining(): boolean {
+    return this.#isUnready && !this.#parts.catchingUp.seemsFirst()
+  }
+
+  /** Like `isJoining`. But `serve` decides for its service whether this node is the first. */
+  isJoiningFor(service: string): boolean {
+    return this.#isUnready && !(this.#firstNodeRules.get(service)?.() ?? !this.isJoining)
+  }
+
+  setFirstNodeRule(service: string, isFirst: () => boolean): void {
+    if (this.#isUnready) this.#firstNodeRules.set(service, isFirst)
+  }
+
+  get #isUnready(): boolean {
     if (this.#hasJoined) return false
-    const { readiness, catchingUp } = this.#parts
-    const why = readiness.unreadyReason
+    const why = this.#parts.readiness.unreadyReason
     this.#hasJoined = why === undefined || why === 'closed'
-    return why === 'joining' && !catchingUp.seemsFirst()
+    return why === 'joining'
   }
 
   /** Whether a sync may soon bring instances. A node that cannot join expects that only in its first 5 s. */

@@ -17,6 +17,7 @@ import { ServiceView } from './service-view.ts'
 import { CachedResolver, type CachedResolverOptions } from './cached-resolver.ts'
 import { Joining } from './joining.ts'
 import { newLookupCounts, type LookupCounts } from './lookup-counts.ts'
+import { Majority } from './majority.ts'
 import { MissReasons } from './miss-reasons.ts'
 import {
   checkName,
@@ -44,7 +45,7 @@ import { explainInvalid, explainRefused, explainService, withFreeze } from './ex
 
 export interface LookupsParts extends Pick<
   RegistryNode,
-  'tracker' | 'clock' | 'thaw' | 'readiness' | 'catchingUp'
+  'tracker' | 'clock' | 'options' | 'thaw' | 'readiness' | 'catchingUp'
 > {
   readonly index: ServiceIndex
   /** See `Snapshot.epoch`. */
@@ -63,6 +64,7 @@ const RESOLVER_FIELDS = [...FILTER_FIELDS, 'ttlMs', 'requirement'] as const
 export class Lookups implements Observer {
   readonly counts: LookupCounts = newLookupCounts()
   readonly joining: Joining
+  readonly majority: Majority
   readonly #parts: LookupsParts
   readonly #pool: SelectorPool
   readonly #waiters: Waiters
@@ -74,6 +76,7 @@ export class Lookups implements Observer {
     const { thaw, index, clock, random, queries, calls } = parts
     this.#parts = parts
     this.joining = new Joining(parts)
+    this.majority = new Majority(parts, index)
     const mayLack = (): boolean => thaw.isBehind || this.joining.isJoining
     this.#pool = new SelectorPool(index, queries, random, calls, this.counts, mayLack)
     this.#waiters = new Waiters(clock)
@@ -116,7 +119,9 @@ export class Lookups implements Observer {
       )
     const { tracker } = this.#parts
     const result = this.#pool.lookup(service, requirement, { ...options, balance })
-    return result.ok && result.service.node === tracker.id && !tracker.closed && !this.joining.isJoining
+    if (!result.ok || result.service.node !== tracker.id || tracker.closed) return false
+    const { name } = result.service
+    return !this.joining.isJoiningFor(name) && this.majority.isHeard(name)
   }
 
   /** The same object for the same lookup, as a rule. */

@@ -9,6 +9,7 @@ import { argumentError, isRecord } from '../../base/validation.ts'
 import type { LookupCounts } from './lookup-counts.ts'
 import { forCalls, keyFault, whyOutOfReach } from './query.ts'
 import type { Query } from './query.ts'
+import type { Claim } from '../state/claims.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import type { Instance } from '../api/types.ts'
 import type { LookupHit, LookupMiss, LookupResult, ServicePick, ServiceSelector } from '../api/lookups.ts'
@@ -104,11 +105,18 @@ export class Selector implements ServiceSelector {
 
   /** An owner that this host cannot reach is a miss, because the nodes on its own host still send it the key. */
   #ownerOf(key: string): LookupResult {
-    const hit = this.#pick(key)
+    const claims = this.#index.claimsOf(this.query.name, key)
+    const hit = (claims.length === 0 ? undefined : this.#holderOf(claims)) ?? this.#pick(key)
     if (hit === undefined || whyOutOfReach(hit.service.node, hit.service, this.#index.nodes) !== undefined)
       return this.#missed(NO_INSTANCE)
     this.#counts.found++
     return hit
+  }
+
+  /** A holder keeps its key while it is ready, also if the hash would give it no key at all. */
+  #holderOf(claims: readonly Claim[]): LookupHit | undefined {
+    const { hitsById } = this.#allMatching
+    return claims.map(({ instance }) => hitsById.get(instance)).find((hit) => hit?.service.state === 'ready')
   }
 
   /** Returns another instance if this one has a reduced share, and the call is not part of it. */
@@ -235,9 +243,13 @@ export class Selector implements ServiceSelector {
 
   /** All matching instances of all versions, the highest version first. The same list until the service changes. */
   all(): readonly Instance[] {
+    return this.#allMatching.instances
+  }
+
+  get #allMatching(): Answer {
     this.#matching ??= new Answer({ ...this.query, stale: 'fail-closed' }, this.#index)
     this.#matching.refresh()
-    return this.#matching.instances
+    return this.#matching
   }
 
   #checkKey(key: unknown): void {

@@ -91,7 +91,7 @@ export class Registrations {
       maxMetaBytes: parts.options.maxMetaBytes,
       // In a microtask, so that changes of many registrations make one message.
       flush: () => queueMicrotask(() => parts.tracker.flush()),
-      flushAfterTurn: () => this.#flushAfterTurn(),
+      flushAfterTurn: () => this.flushAfterTurn(),
       isIgnored: (name, probe) =>
         this.#ignored.some((spec) => spec.service === name && (spec.probe ?? probe) === probe),
       ended: (registration) => {
@@ -249,7 +249,8 @@ export class Registrations {
     await Promise.all([drain.over, ...removed])
   }
 
-  #flushAfterTurn(): void {
+  /** Sends the writes of this node when this turn of the event loop ends. */
+  flushAfterTurn(): void {
     if (this.#ended.signal.aborted) return
     this.#flushTimer ??= this.#parts.clock.setTimer(() => {
       this.#flushTimer = undefined

@@ -7,6 +7,7 @@ import type { LookupHit } from '../api/lookups.ts'
 import type { Instance } from '../api/types.ts'
 import { BRIDGE_FIELD } from '../definition/bridges.ts'
 import { toInstance, type ServiceEntry } from '../definition/instance.ts'
+import { NO_CLAIMS, type ClaimsOf } from './claims.ts'
 import { NodeStates, put } from './node-states.ts'
 import { Revisions } from './revisions.ts'
 import { groupByName, type ServiceChange } from './service-changes.ts'
@@ -24,6 +25,7 @@ import type { Cause, Step } from './steps.ts'
 export class ServiceIndex {
   readonly nodes: NodeStates
   readonly staleInstances: StaleInstances
+  readonly claimsOf: ClaimsOf
   readonly #records = new ChurnMap<string, ServiceRecord>()
   readonly #revisions = new Revisions()
   readonly #hidden = new WeakMap<ServiceEntry, Instance>()
@@ -33,7 +35,12 @@ export class ServiceIndex {
   #editionOfAbsent = 0
 
   /** @param returnsStale - lookups of this service have started to return stale instances. Called once per episode. */
-  constructor(clock: Pick<Clock, 'now'>, returnsStale: (service: string) => void = () => undefined) {
+  constructor(
+    clock: Pick<Clock, 'now'>,
+    returnsStale: (service: string) => void = () => undefined,
+    claimsOf: ClaimsOf = () => NO_CLAIMS,
+  ) {
+    this.claimsOf = claimsOf
     this.nodes = new NodeStates(clock)
     this.staleInstances = new StaleInstances(returnsStale)
   }

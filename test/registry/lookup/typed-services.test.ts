@@ -122,17 +122,20 @@ describe('a plain object in place of a definition', () => {
     const { registry } = await registryWith({ region: 'eu' })
     const plain = { name: 'Billing', version: '2.0.0' }
     const found = [
-      registry.lookup(plain).service,
       registry.acquire(plain).service,
-      registry.select(plain).next().service,
       registry.lookupAll(plain)[0],
       await registry.waitFor(plain),
-      (await registry.watch(plain)[Symbol.asyncIterator]().next()).value.instances[0],
-      registry.explain(plain)[0].instance,
-      registry.why(plain).explanations[0].instance,
-      registry.lookup({ ...billing }).service,
+      (await registry.watch(plain)[Symbol.asyncIterator]().next()).value?.instances[0],
+      registry.explain(plain)[0]?.instance,
+      registry.why(plain).explanations[0]?.instance,
     ]
-    expect(addressesOf(found)).toEqual(found.map(() => 'h:1'))
+    expect(found.map((instance) => instance?.address)).toEqual(found.map(() => 'h:1'))
+    for (const result of [
+      registry.lookup(plain),
+      registry.select(plain).next(),
+      registry.lookup({ ...billing }),
+    ])
+      expect(result).toMatchObject({ service: { address: 'h:1' } })
     expect(registry.owns(plain, undefined, { key: 'k' })).toBe(true)
   })
 
@@ -140,14 +143,17 @@ describe('a plain object in place of a definition', () => {
     const { registry } = await registryWith({ region: 'asia' })
     const plain = { name: 'Billing', version: '2.0.0', schema: undefined }
     expect(registry.lookup(plain).ok).toBe(true)
-    expect(registry.lookup(Object.assign(plain, { schema: billing.schema })).error).toBe('noinstance')
-    expect(registry.lookup(Object.assign(plain, { version: '3.0.0' })).error).toBe('noversion')
-    expect(registry.lookup(Object.assign(plain, { name: 'Other' })).error).toBe('noservice')
+    expect(registry.lookup(Object.assign(plain, { schema: billing.schema }))).toMatchObject({
+      error: 'noinstance',
+    })
+    expect(registry.lookup(Object.assign(plain, { version: '3.0.0' }))).toMatchObject({ error: 'noversion' })
+    expect(registry.lookup(Object.assign(plain, { name: 'Other' }))).toMatchObject({ error: 'noservice' })
   })
 
   test('is checked, also after an equal lookup has succeeded', async () => {
     const { registry } = await registryWith({})
-    const { service } = registry.lookup('Billing')
+    const service = await registry.waitFor('Billing')
+    // @ts-expect-error The version is missing.
     expect(() => registry.lookup({ name: 'Billing' })).toThrow(
       'version of the service "Billing" is undefined',
     )

@@ -3,7 +3,7 @@ import type { ServiceChange } from '../../state/service-changes.ts'
 import type { Order } from './order-book.ts'
 import { RemovalLimit } from './removal-limit.ts'
 import { actsOn, addedEntry, toRule, withMarks, type Rule } from './rules.ts'
-import type { LeverMark } from '../../api/levers.ts'
+import type { LeverMark, LeverScope } from '../../api/levers.ts'
 import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { Overrides } from '../../stages/line.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'
@@ -16,6 +16,8 @@ interface Limit {
   readonly rule: Rule
   readonly removals: RemovalLimit
 }
+
+const isIn = ({ spec }: Rule, scope: LeverScope | undefined): boolean => (scope ?? spec.scope) === spec.scope
 
 /**
  * Replaces what owners wrote by what readers see under the levers. It works before the index, so that all readers
@@ -69,6 +71,19 @@ export class Overlay implements Overrides {
     const shown = withMarks(written, marks)
     this.#written.set(shown, written)
     return shown
+  }
+
+  /** The entry as all nodes see it: under the levers for the whole cluster only. */
+  showShared(written: ServiceEntry): ServiceEntry {
+    const marks = this.#marksOf(written, 'cluster')
+    return marks === undefined ? written : withMarks(written, marks)
+  }
+
+  /** The instances that levers for the whole cluster have added to a service. */
+  addedShared(service: string): ServiceEntry[] {
+    return this.#rules.flatMap((rule) =>
+      rule.service === service && isIn(rule, 'cluster') ? (this.#added.get(rule.id) ?? []) : [],
+    )
   }
 
   /** Converts the changes of a node to those that readers see. */
@@ -137,15 +152,17 @@ export class Overlay implements Overrides {
   }
 
   /** Undefined if there are none. Of two shifts of one version or zone, the newer one counts. */
-  #marksOf(entry: ServiceEntry): LeverMark[] | undefined {
+  #marksOf(entry: ServiceEntry, scope?: LeverScope): LeverMark[] | undefined {
     let marks: LeverMark[] | undefined
     for (const rule of this.#rules) {
-      if (!actsOn(rule, entry, this.#index.nodes)) continue
+      if (!isIn(rule, scope) || !actsOn(rule, entry, this.#index.nodes)) continue
       const { shift } = rule.mark
       marks = [...(marks ?? []).filter((mark) => !shift || mark.shift?.of !== shift.of), rule.mark]
     }
     const limit = this.#limits.get(entry.key)
-    return limit?.removals.keeps(instanceId(entry)) === true ? [...(marks ?? []), limit.rule.mark] : marks
+    return limit?.removals.keeps(instanceId(entry)) === true && isIn(limit.rule, scope)
+      ? [...(marks ?? []), limit.rule.mark]
+      : marks
   }
 
   #review(change: ServiceChange): ServiceChange {

@@ -1,0 +1,160 @@
+import type { NodeId } from '../../core/frame.ts'
+import type { Monitor } from '../../tracker/monitors/monitor.ts'
+import type { RegistryNode } from '../api/node.ts'
+import { isShifted } from '../balance/lever-shares.ts'
+import { instanceId, isReady, type ServiceEntry } from '../definition/instance.ts'
+import { KeyMap, type KeyMapParts } from './key-map.ts'
+import { readRosters, ROSTER_TOPIC, stampOf, type Roster } from './rosters.ts'
+
+export interface AgreementParts
+  extends KeyMapParts, Pick<RegistryNode, 'tracker' | 'clock' | 'catchingUp' | 'nodeInfo'> {
+  /** Sends the writes of this node when this turn of the event loop ends. */
+  readonly flushSoon: () => void
+}
+
+/** The instances of a service on nodes that are up. */
+export interface Instances {
+  /** As their nodes wrote them. */
+  readonly written: readonly ServiceEntry[]
+  /** Under the levers for the whole cluster. */
+  readonly map: KeyMap
+  readonly terms: ReadonlyMap<NodeId, string>
+}
+
+/** At the start of a spell, every rival delays all keys for so long. One that has not answered by then may hang, ms. */
+const ANSWER_MS = 200
+/** Versions of the library that write no roster, and hold no keys. */
+const WITHOUT_HOLDS = /^0\.(?:\d|1[0-2])\./
+
+/**
+ * Decides when this node may take a free key that the hash gives it, without asking anybody.
+ *
+ * Each node lists the stamps of the ready nodes in its roster. The writes of a node arrive in order. So if its roster has the stamp
+ * of this node, all its earlier claims are known here, and it has left the keys of this node alone since then. Any other ready node
+ * is a rival. A key waits:
+ *
+ * 1. until this node is sure that it knows all instances: a node that is sure has listed it, or it has synced with its neighbours
+ * 2. while a roster that lists this node has a stamp that is unknown here
+ * 3. while a rival could have taken it, because no instance in the roster of that rival comes before it for this key
+ */
+export class Agreement {
+  /** Changes whenever `allows` may give other answers. */
+  summary = ''
+  /** When to call `review` again if nothing happens, by `clock.now()`. */
+  dueAt = Infinity
+  readonly #parts: AgreementParts
+  readonly #name: string
+  readonly #monitor: Monitor
+  readonly #onSynced: () => void
+  #terms: string | undefined
+  #spell = 0
+  #spellBeganAt = 0
+  #isSure = false
+  #published: Roster | undefined
+  /** The present stamps, and past ones that a roster still has. */
+  #known = new Set<string>()
+  /** For each rival, whether it could have taken a key. Undefined: all keys wait. */
+  #rivals: readonly ((key: string) => boolean)[] | undefined
+
+  constructor(parts: AgreementParts, name: string, monitor: Monitor, onSynced: () => void) {
+    this.#parts = parts
+    this.#name = name
+    this.#monitor = monitor
+    this.#onSynced = onSynced
+  }
+
+  allows(key: string): boolean {
+    return this.#rivals?.some((couldTake) => couldTake(key)) === false
+  }
+
+  /**
+   * Reads the rosters, and writes that of this node. Throws as `tracker.track`, and then allows no key.
+   *
+   * @param takesKeys - false while this node may have missed writes of the others
+   */
+  review(instances: Instances, takesKeys: boolean): void {
+    const { tracker, clock } = this.#parts
+    const rosters = readRosters(tracker.getByKey(ROSTER_TOPIC, this.#name))
+    const terms = new Map(instances.terms)
+    if (!takesKeys) terms.delete(tracker.id)
+    if (this.#spell === 0 || terms.get(tracker.id) !== this.#terms) this.#beginSpell(terms.get(tracker.id))
+    const spellOf = (node: NodeId): number | undefined =>
+      node === tracker.id ? this.#spell : rosters.get(node)?.spell
+    const stamps = new Map([...terms].map(([node, text]) => [node, stampOf(text, spellOf(node))]))
+    const own = stamps.get(tracker.id)
+
+    // Most rosters are equal, so each text is read once.
+    const sets = new Map<string, ReadonlySet<string>>()
+    const listOf = ({ stamps: text }: Roster): ReadonlySet<string> =>
+      sets.getOrInsertComputed(text, () => new Set(text.split(' ')))
+    const rivals: NodeId[] = []
+    for (const [node, entries] of Map.groupBy(instances.written, (entry) => entry.node)) {
+      if (node === tracker.id) continue
+      const roster = rosters.get(node)
+      const list = roster && listOf(roster)
+      if (own !== undefined && list?.has(own) === true && list.has(stamps.get(node) ?? ''))
+        this.#isSure ||= roster?.state === 'sure'
+      else if ((stamps.has(node) || entries.some(isReady)) && this.#mayTake(node, roster)) rivals.push(node)
+    }
+
+    const lists = [...sets.values()]
+    const past = takesKeys ? [...this.#known].filter((stamp) => lists.some((list) => list.has(stamp))) : []
+    this.#known = new Set([...stamps.values(), ...past])
+    const lacksNews = lists.some((list) => list.has(own ?? '') && !list.isSubsetOf(this.#known))
+    const answersAt = this.#spellBeganAt + ANSWER_MS
+    const awaitsAnswers = rivals.length > 0 && clock.now() < answersAt
+    this.dueAt = awaitsAnswers ? answersAt : Infinity
+    ;[this.#rivals, this.summary] = [undefined, '']
+
+    const state = own === undefined ? 'out' : this.#isSure ? 'sure' : 'new'
+    this.#publish({ spell: this.#spell, state, stamps: [...stamps.values()].sort().join(' ') })
+    if (state !== 'sure' || lacksNews || awaitsAnswers) return
+    this.summary = [own, ...rivals.map((node) => `${node} ${rosters.get(node)?.stamps ?? ''}`)].join()
+    this.#rivals = rivals.map((rival) => {
+      const roster = rosters.get(rival)
+      const isListed = (node: NodeId): boolean =>
+        roster === undefined ? node !== tracker.id : listOf(roster).has(stamps.get(node) ?? '')
+      let map: KeyMap | undefined
+      return (key) => (map ??= this.#mapOf(rival, instances, isListed)).ownerOf(key)?.node === rival
+    })
+  }
+
+  /** The keys as a rival may see them. It may not know of a lever that puts it out of service. */
+  #mapOf(rival: NodeId, { written, map }: Instances, isListed: (node: NodeId) => boolean): KeyMap {
+    const shown = [...map.ready.values()]
+    const isShift = shown.some(isShifted)
+    const others = shown.filter(({ node }) => node === rival || (!isShift && isListed(node)))
+    const unshown = written.filter((entry) => entry.node === rival && !map.ready.has(instanceId(entry)))
+    return new KeyMap(this.#parts, this.#name, [...others, ...unshown])
+  }
+
+  #mayTake(node: NodeId, roster: Roster | undefined): boolean {
+    if (roster !== undefined) return roster.state !== 'out'
+    const library = this.#parts.nodeInfo(node)?.library
+    return library !== undefined && !WITHOUT_HOLDS.test(library)
+  }
+
+  #beginSpell(terms: string | undefined): void {
+    const spell = ++this.#spell
+    this.#terms = terms
+    this.#spellBeganAt = this.#parts.clock.now()
+    this.#isSure = false
+    if (terms === undefined) return
+    void this.#parts.catchingUp.exchanged().then(() => {
+      if (spell !== this.#spell) return
+      this.#isSure = true
+      this.#onSynced()
+    })
+  }
+
+  /** Other nodes wait for it, so it is sent at once. */
+  #publish(roster: Roster): void {
+    const { tracker } = this.#parts
+    const before = this.#published
+    if (before === undefined) tracker.track(this.#monitor, ROSTER_TOPIC, this.#name, roster)
+    else if (JSON.stringify(before) === JSON.stringify(roster)) return
+    else tracker.update(this.#monitor, ROSTER_TOPIC, this.#name, roster, { urgent: true })
+    this.#published = roster
+    this.#parts.flushSoon()
+  }
+}

@@ -1,0 +1,153 @@
+import { BoundedMap } from '../../base/bounded-map.ts'
+import { checkSignal } from '../../base/checks.ts'
+import { RollcallError } from '../../base/errors.ts'
+import { finishWithin, type Lost } from '../../base/stop/participant.ts'
+import { argumentError, checkOptions, isRecord } from '../../base/validation.ts'
+import type { Entry } from '../../core/frame.ts'
+import type { Json } from '../../core/json.ts'
+import { checkName as checkKey } from '../../tracker/arguments.ts'
+import type { CloseHook, Diff } from '../../tracker/types.ts'
+import type { Hold, HoldOptions } from '../api/holds.ts'
+import type { RegistryNode } from '../api/node.ts'
+import type { ServiceRef } from '../api/types.ts'
+import { toServiceRef } from '../definition/definition.ts'
+import { SERVICE_TOPIC } from '../definition/instance.ts'
+import type { Lifecycle } from '../lifecycle/lifecycle.ts'
+import { checkName, nameOf } from '../lookup/query.ts'
+import type { RegistryLog } from '../observers/registry-log.ts'
+import type { Registrations } from '../registration/registrations.ts'
+import { HOLD_TOPIC } from '../state/claims.ts'
+import { changedNames, type Observer, type Step } from '../state/steps.ts'
+import { answer, type Request } from './requests.ts'
+import { ROSTER_TOPIC } from './rosters.ts'
+import { HAS_ENDED, notOwner, ServiceHolds, type ServiceHoldsParts } from './service-holds.ts'
+
+export interface HoldsParts extends ServiceHoldsParts, Pick<RegistryNode, 'options' | 'has' | 'closeHooks'> {
+  readonly log: Pick<RegistryLog, 'drainCut'>
+  readonly lifecycle: Lifecycle
+  readonly registrations: Registrations
+  /** How long `close` waits for the releases, ms. */
+  readonly graceMs: () => number
+}
+
+/** So many services are remembered after their last instance in this process has ended. */
+const MAX_ENDED = 1_024
+
+/**
+ * The holds of this process. A node takes part in the holds of a service from its first `hold`, or from the first roster of
+ * another node, for as long as it has an instance. So other services cost nothing.
+ */
+export class Holds implements Observer {
+  readonly #parts: HoldsParts
+  readonly #services = new Map<string, ServiceHolds>()
+  readonly #ended = new BoundedMap<string, true>(MAX_ENDED)
+
+  constructor(parts: HoldsParts) {
+    this.#parts = parts
+  }
+
+  get services(): Iterable<Pick<ServiceHolds, 'name' | 'holds'>> {
+    return this.#services.values()
+  }
+
+  /** Call it after the line has begun to listen, so that `authorize` has judged each instance first. */
+  start(): void {
+    this.#parts.tracker.on('diff', this.#receive)
+  }
+
+  /** See `registry.hold`. */
+  hold(service: ServiceRef, key: string, options: HoldOptions): Promise<Hold | undefined> {
+    return new Promise((resolve, reject) => {
+      const name = nameOf(toServiceRef(service))
+      checkName('The name of the service', name)
+      checkKey('The key', key, this.#parts.options.maxKeyBytes)
+      checkOptions(options, ['wait', 'signal'])
+      const { wait = false, signal }: HoldOptions = options
+      if (typeof wait !== 'boolean') throw argumentError('The option wait', wait, 'must be true or false')
+      checkSignal(signal)
+      this.#parts.afterEvents(() => this.#request(name, { key, wait, signal, resolve, reject }))
+    })
+  }
+
+  /** Levers and `authorize` change instances without a diff. */
+  observe(steps: readonly Step[]): void {
+    if (this.#services.size === 0) return
+    const others = steps.filter((step) => step.kind === 'services' && step.by !== 'owner')
+    for (const name of changedNames(others))
+      this.#parts.afterEvents(() => this.#services.get(name)?.review(true))
+  }
+
+  /** Aborts all holds. While some are still open, their instances drain, so that calls go to the next owners. Idempotent. */
+  close(): void {
+    const { tracker, registrations } = this.#parts
+    tracker.off('diff', this.#receive)
+    for (const service of this.#services.values()) {
+      service.close()
+      if (service.holds.length === 0) continue
+      for (const each of registrations.list())
+        if (each.instance.name === service.name && !each.isDraining) void each.drainUntil(service.finish())
+    }
+  }
+
+  #request(name: string, request: Request): void {
+    const { isClosed, isShutDown } = this.#parts.lifecycle
+    const service = isClosed ? undefined : (this.#services.get(name) ?? this.#join(name))
+    if (request.signal?.aborted === true) request.reject(request.signal.reason)
+    else if (service !== undefined) service.requests.add(request)
+    else if (isClosed) answer(request, { is: 'ended', error: () => new RollcallError('ROLLCALL_CLOSED') })
+    else if (isShutDown || this.#ended.has(name))
+      answer(request, { is: 'ended', error: () => notOwner(name, request.key, HAS_ENDED) })
+    else {
+      const rule = 'must have an instance in this registry. Await serve, or call register, before hold'
+      request.reject(argumentError('The service', name, rule))
+    }
+  }
+
+  /** Undefined if this node has no instance of the service. */
+  #join(name: string): ServiceHolds | undefined {
+    const { tracker, lifecycle, closeHooks } = this.#parts
+    if (!tracker.getByKey(SERVICE_TOPIC, name).some(({ node }) => node === tracker.id)) return undefined
+    const service = new ServiceHolds(this.#parts, name, () => {
+      this.#services.delete(name)
+      this.#ended.set(name, true)
+      leaveDrain()
+    })
+    this.#services.set(name, service)
+    const leaveDrain = lifecycle.drain.add(service)
+    closeHooks.add(this.#beforeGoodbye)
+    service.review(true)
+    return service
+  }
+
+  readonly #receive = ({ node, joins, leaves, updates }: Diff): void => {
+    const { tracker, has } = this.#parts
+    if (this.#services.size === 0 && tracker.count(ROSTER_TOPIC) === 0) return
+    /** By service: whether its instances have changed. */
+    const changed = new Map<string, boolean>()
+    for (const entries of [joins, leaves, updates.map(({ entry }) => entry)]) {
+      for (const { topic, key } of entries)
+        if (topic === SERVICE_TOPIC) changed.set(key, true)
+        else if (topic === ROSTER_TOPIC) changed.getOrInsert(key, false)
+    }
+    for (const [name, rereads] of changed) {
+      const service = this.#services.get(name)
+      if (service !== undefined) service.review(rereads)
+      else if (has(ROSTER_TOPIC, name) && !tracker.closed) this.#join(name)
+    }
+    if (node !== tracker.id) joins.forEach(this.#reviewClaim)
+    leaves.forEach(this.#reviewClaim)
+  }
+
+  readonly #reviewClaim = ({ topic, key, meta }: Entry<Json>): void => {
+    if (topic === HOLD_TOPIC && isRecord(meta)) this.#services.get(meta['service'] as string)?.reviewKey(key)
+  }
+
+  readonly #beforeGoodbye: CloseHook = () => {
+    const { clock, log } = this.#parts
+    const graceMs = this.#parts.graceMs()
+    const onCut = (lost: Lost): void => log.drainCut(graceMs, [lost])
+    this.close()
+    const finished = this.#services.values().map((service) => finishWithin(service, clock, graceMs, onCut))
+    return { work: Promise.all(finished).then(() => undefined) }
+  }
+}

@@ -1,0 +1,50 @@
+import { setMaxListeners } from 'node:events'
+import type { RollcallError } from '../../base/errors.ts'
+import type { Hold } from '../api/holds.ts'
+
+/** Why a hold must end, and since when, by `clock.now()`. */
+export interface Notice {
+  readonly reason: RollcallError
+  readonly at: number
+}
+
+/** A hold of this process. */
+export class OwnHold implements Hold {
+  readonly key: string
+  readonly release: () => void
+  /** The ref of its instance. */
+  readonly ref: number
+  #notice: Notice | undefined
+  /** It is made on demand, because that takes longer than taking a key. */
+  #controller: AbortController | undefined
+
+  constructor(key: string, ref: number, onRelease: (hold: OwnHold) => void) {
+    this.key = key
+    this.ref = ref
+    this.release = () => onRelease(this)
+  }
+
+  get signal(): AbortSignal {
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController()
+      // Each client of a document may listen.
+      setMaxListeners(0, this.#controller.signal)
+      if (this.#notice !== undefined) this.#controller.abort(this.#notice.reason)
+    }
+    return this.#controller.signal
+  }
+
+  get notice(): Notice | undefined {
+    return this.#notice
+  }
+
+  /** Only the first notice counts. Listeners of the program run inside it. */
+  abort(notice: Notice): void {
+    this.#notice ??= notice
+    this.#controller?.abort(notice.reason)
+  }
+
+  [Symbol.dispose](): void {
+    this.release()
+  }
+}

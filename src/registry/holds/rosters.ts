@@ -1,0 +1,50 @@
+import { isRecord } from '../../base/validation.ts'
+import type { Entry, NodeId } from '../../core/frame.ts'
+import type { Json } from '../../core/json.ts'
+import { hashText } from '../balance/hash.ts'
+import { isShifted } from '../balance/lever-shares.ts'
+import { instanceId, type ServiceEntry } from '../definition/instance.ts'
+import type { KeyMap } from './key-map.ts'
+
+/** Topic of the rosters in the tracker. The key of an entry is the name of the service. */
+export const ROSTER_TOPIC = '$roster'
+
+/** What a node tells the other nodes of a service that uses holds. `Agreement` has the rules. */
+export type Roster = {
+  /** Rises whenever the share of this node in the keys changes. */
+  readonly spell: number
+  /** `out`: it takes no keys. `new`: it may not know of all other instances yet. */
+  readonly state: 'out' | 'new' | 'sure'
+  /** The stamps of the ready nodes that it knows, sorted and joined by spaces. */
+  readonly stamps: string
+}
+
+/** By node. A state of a later version counts as `new`. */
+export const readRosters = (entries: readonly Entry<Json>[]): Map<NodeId, Roster> =>
+  new Map(
+    entries.flatMap(({ node, meta }) =>
+      isRecord(meta) && typeof meta['spell'] === 'number' && typeof meta['stamps'] === 'string'
+        ? [[node, meta as Roster]]
+        : [],
+    ),
+  )
+
+/**
+ * All that decides which keys the hash gives to each ready node. Usually, the order of two instances for a key depends only on these
+ * two. Under a lever `shift` it depends on all instances, so a change of one changes the terms of all.
+ */
+export function termsOf({ ready, byNode }: KeyMap): Map<NodeId, string> {
+  const describe = (entries: Iterable<ServiceEntry>): string =>
+    [...entries]
+      .map((entry) => {
+        const shifts = entry.levers?.flatMap(({ id, shift }) => (shift === undefined ? [] : id)) ?? []
+        return `${instanceId(entry)} ${entry.meta.weight ?? ''} ${shifts.sort().join()}`
+      })
+      .sort()
+      .join()
+  const ofAll = ready.values().some(isShifted) ? hashText(describe(ready.values()), 0) : ''
+  return new Map([...byNode].map(([node, entries]) => [node, `${describe(entries)} ${ofAll}`]))
+}
+
+/** A short name for one spell of a node. The spell of a node without a roster is 0. */
+export const stampOf = (terms: string, spell = 0): string => hashText(`${spell} ${terms}`, 0).toString(36)

@@ -1,0 +1,42 @@
+import { isRecord } from '../../base/validation.ts'
+import type { Entry, NodeId } from '../../core/frame.ts'
+import type { Json } from '../../core/json.ts'
+import type { RegistryNode } from '../api/node.ts'
+import { instanceId } from '../definition/instance.ts'
+
+/** Topic of the holds in the tracker. The key of an entry is the key that is held. */
+export const HOLD_TOPIC = '$hold'
+
+/** A hold as all nodes see it, until its release. */
+export interface Claim {
+  readonly service: string
+  readonly node: NodeId
+  /** Id of the instance. */
+  readonly instance: string
+  /** Ms since the epoch, on the clock of its node. */
+  readonly since: number
+}
+
+/** The claims to a key on nodes that are up. There are several only until two holders have met, and the winner is the first. */
+export type ClaimsOf = (service: string, key: string) => readonly Claim[]
+
+export const NO_CLAIMS: readonly Claim[] = []
+
+/** The tracker has the only copy of the claims, so a node that never holds a key has no work with them. */
+export const claimsIn =
+  ({ tracker, has }: Pick<RegistryNode, 'tracker' | 'has'>): ClaimsOf =>
+  (service, key) =>
+    has(HOLD_TOPIC, key)
+      ? tracker
+          .getByKey(HOLD_TOPIC, key)
+          .flatMap((entry) => readClaim(entry) ?? [])
+          .filter((claim) => claim.service === service)
+          .sort((a, b) => a.since - b.since || (a.instance < b.instance ? -1 : 1))
+      : NO_CLAIMS
+
+/** Undefined if the entry is not valid. */
+function readClaim({ node, incarnation, meta }: Entry<Json>): Claim | undefined {
+  const { service, ref, since } = isRecord(meta) ? meta : {}
+  if (typeof service !== 'string' || typeof ref !== 'number' || typeof since !== 'number') return undefined
+  return { service, node, instance: instanceId({ node, incarnation, ref }), since }
+}
