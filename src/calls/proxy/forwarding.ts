@@ -82,7 +82,16 @@ export class Forwarding implements CallHandler {
 
   /** No byte has moved for `idleTimeoutMs`. While the proxy waits for a response, the time-out of the call counts instead. */
   idle(): void {
-    if (this.#response.headersSent || !this.request.complete) this.request.socket.destroy()
+    if (this.awaitsResponse) return
+    this.request.socket.destroy()
+    this.#controller?.abort(
+      new HttpError('ROLLCALL_CALL_TIMEOUT', 504, 'No byte has moved for idleTimeoutMs'),
+    )
+  }
+
+  /** Whether the whole request has arrived, and no response has begun. The time-out of the call limits that wait. */
+  get awaitsResponse(): boolean {
+    return this.request.complete && !this.#response.headersSent
   }
 
   #send(table: RouteTable, isWebSocket: boolean): void {

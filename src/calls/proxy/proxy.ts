@@ -155,6 +155,10 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
         return closer.finish().then(() => ended)
       },
       cut: () => asProxied(closer.cut()),
+      awaitedMs: () =>
+        this.#connections.values().some((running) => running.values().some((each) => each.awaitsResponse))
+          ? Infinity
+          : 0,
     }
     const { drain } = registry.lifecycle
     const close = (): Promise<void> => this.close({ graceMs: Math.min(GRACE_MS, Math.ceil(drain.leftMs)) })

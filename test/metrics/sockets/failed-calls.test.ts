@@ -144,10 +144,11 @@ describe('the span of a proxy', () => {
   test.each<[string, string, (() => object)?]>([
     ['ROLLCALL_CALL_FAILED', '/cut'],
     ['ROLLCALL_CALL_FAILED', '/encoded'],
+    ['ROLLCALL_CALL_TIMEOUT', '/stream'],
     ['ROLLCALL_PROXY_REQUEST', '/', () => post([Buffer.alloc(200)])],
   ])('has the error %s at %s', async (type, path, init) => {
     const { registry, errors } = await setUp()
-    await using proxy = await serveProxy(registry, { ...OPTIONS, maxBodyBytes: 100 })
+    await using proxy = await serveProxy(registry, { ...OPTIONS, maxBodyBytes: 100, idleTimeoutMs: 1_000 })
     await fetch(proxy.url + path, init?.())
       .then((response) => response.text())
       .catch(() => undefined)

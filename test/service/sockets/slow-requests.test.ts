@@ -3,6 +3,7 @@ import * as http from 'node:http'
 import * as http2 from 'node:http2'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import { serveProxy } from '../../../src/calls/proxy/index.ts'
 import { createRegistry } from '../../../src/index.ts'
 import { createClient } from '../../../src/service/index.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
@@ -33,3 +34,17 @@ test.concurrent.each([
     expect((await response.bytes()).length).toBe(LARGE.length)
   },
 )
+
+test.concurrent('a default stop waits for a request through a proxy', { timeout: 30_000 }, async () => {
+  await using registry = await createRegistry({ cluster: CLUSTER, flush: 'eager' })
+  await using backend = await createRegistry({ cluster: CLUSTER, flush: 'eager', join: registry.addresses })
+  await using server = http.createServer((_request, response) => {
+    void registry.shutdown()
+    void sleep(WORK_MS).then(() => response.end('done'))
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  backend.register(REPORTS, { server })
+  await registry.waitFor('Reports')
+  const { url } = await serveProxy(registry, { host: '127.0.0.1', port: 0, routes: [{ service: 'Reports' }] })
+  expect(await (await fetch(url, { method: 'POST' })).text()).toBe('done')
+})
