@@ -163,10 +163,10 @@ module.exports = {
     only('service', [
       REGISTRY_API,
       '^src/(node/(create|create-options)|core/json|registry/health/(types|describe-failure)|console/server/console)\\.ts$',
-      '^src/registry/(definition/(definition|local-addresses)|registration/(handle|observation|drain-options|grpc-server)|lifecycle/(lifecycle|options))\\.ts$',
+      '^src/registry/(definition/(definition|local-addresses)|registration/(handle|observation|drain-options|grpc-server|server-address)|lifecycle/(lifecycle|options))\\.ts$',
       '^src/tracker/(log/(logger|join-progress)|monitors/follow)\\.ts$',
       '^src/(calls/http|node/settings|optional-packages)/',
-      '^(node:)?(child_process|crypto|events|http|net|os|path|util)$',
+      '^(node:)?(child_process|crypto|dns/promises|events|http|net|os|path|util)$',
     ]),
     only('calls/proxy', [
       REGISTRY_API,

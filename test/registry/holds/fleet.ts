@@ -1,4 +1,6 @@
-import { cluster, SimNode, simulate, type SimNodeOptions } from '../../../src/testing/index.ts'
+import type { Hold, HoldOptions, RegistrationHandle, RollcallError } from '../../../src/index.ts'
+import { cluster, SimNode, simulate } from '../../../src/testing/index.ts'
+import type { SimNodeOptions, SimulatedNetwork } from '../../../src/testing/index.ts'
 
 export const DOCS = { name: 'Docs', version: '1.0.0' }
 export const KEYS = Array.from({ length: 60 }, (_, at) => `doc ${at}`)
@@ -6,47 +8,66 @@ export const KEYS = Array.from({ length: 60 }, (_, at) => `doc ${at}`)
 export const TOLD_MS = 2_000
 
 /** The id of the node to which a call with this key goes. */
-export const routeOf = ({ registry }, key) =>
-  registry.lookup('Docs', undefined, { balance: 'owner', key }).service?.node
+export function routeOf({ registry }: SimNode, key: string, balance: 'owner' | 'hash' = 'owner') {
+  const result = registry.lookup('Docs', undefined, { balance, key })
+  return result.ok ? result.service.node : undefined
+}
 
-/** The keys that go to `node`, as `observer` sees it. */
-export const keysOf = (node, observer = node) => KEYS.filter((key) => routeOf(observer, key) === node.id)
+/** The keys that go to a node, as it sees that itself. */
+export const keysOf = (node: SimNode) => KEYS.filter((key) => routeOf(node, key) === node.id)
+
+export interface Asked {
+  readonly key: string
+  /** `pending`, `held`, `ended`, or the code of the error. */
+  readonly state: string
+  readonly hold: Hold
+  readonly error: RollcallError
+  readonly tookMs: number
+}
 
 /** Calls `hold`, and returns an object that shows the result as soon as there is one. */
-export function ask(node, key, options?) {
-  const request = { node, key, state: 'pending', hold: undefined, error: undefined, tookMs: NaN }
+export function ask(node: SimNode, key: string, options: HoldOptions = {}): Asked {
+  const request = { key, state: 'pending' } as Asked
   const { clock } = node.net
   const askedAt = clock.now()
-  const end = (fields) => Object.assign(request, fields, { tookMs: clock.now() - askedAt })
+  const end = (fields: object) => Object.assign(request, fields, { tookMs: clock.now() - askedAt })
   node.registry.hold(DOCS, key, options).then(
     (hold) => end({ hold, state: hold === undefined ? 'ended' : 'held' }),
-    (error) => end({ error, state: error?.code ?? 'rejected' }),
+    (error: unknown) => end({ error, state: (error as Partial<RollcallError>).code ?? 'rejected' }),
   )
   return request
 }
 
-export const take = (node, key) => node.net.settle(node.registry.hold(DOCS, key))
+export const take = (node: SimNode, key: string) => node.net.settle(node.registry.hold(DOCS, key))
 
-/** Starts nodes that each have an instance of `DOCS`, and that have used a hold. The first is an administrator. */
-export const withFleet = (count, scenario, options: SimNodeOptions = {}, seed = 1) =>
-  simulate({ seed }, async (net) => {
-    const common = { administrators: ['a-1'], ...options }
-    const nodes = await cluster(count, { net, formWithinMs: 60_000, ...common })
-    const instances = new Map(nodes.map((node) => [node, node.registry.register(DOCS)]))
+export const reasonOf = ({ signal }: Hold) => signal.reason as RollcallError
+
+export interface Fleet {
+  readonly net: SimulatedNetwork
+  readonly nodes: SimNode[]
+  readonly instanceOf: (node: SimNode) => RegistrationHandle
+  /** Starts a further node that has joined, and has no instance. */
+  readonly join: (name: string) => Promise<SimNode>
+}
+
+/** Starts nodes that each have an instance of `DOCS`, after the first hold of that service. The first node is an administrator. */
+export const withFleet = (
+  count: number,
+  scenario: (fleet: Fleet) => Promise<void>,
+  given: SimNodeOptions = {},
+) =>
+  simulate({ seed: 1 }, async (net) => {
+    const options = { administrators: ['a-1'], ...given }
+    const nodes = await cluster(count, { net, formWithinMs: 60_000, ...options })
+    const instances = nodes.map(({ registry }) => registry.register(DOCS))
     await net.run(2 * TOLD_MS)
     const first = await take(nodes[0], keysOf(nodes[0])[0])
     first.release()
     await net.run(2 * TOLD_MS)
-    /** Starts a further node that has joined, and has no instance. */
-    const join = async (name) => {
-      const node = await SimNode.start({
-        net,
-        name,
-        join: nodes.map(({ address }) => address),
-        options: common,
-      })
+    const join = async (name: string) => {
+      const node = await SimNode.start({ net, name, join: nodes.map(({ address }) => address), options })
       await net.settle(node.registry.whenReady())
       return node
     }
-    await scenario({ net, nodes, instances, join })
+    await scenario({ net, nodes, instanceOf: (node) => instances[nodes.indexOf(node)], join })
   })

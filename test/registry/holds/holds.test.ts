@@ -1,12 +1,14 @@
 import { describe, expect, test } from 'vitest'
+import type { RegistrationHandle } from '../../../src/index.ts'
 import { serve } from '../../../src/service/index.ts'
-import { cluster, SimNode, simAddress, simulate } from '../../../src/testing/index.ts'
+import { cluster, SimNode, simAddress, simulate, type SimulatedNetwork } from '../../../src/testing/index.ts'
 import { pull } from '../operations/levers/lever-cluster.ts'
-import { ask, DOCS, KEYS, keysOf, routeOf, take, TOLD_MS, withFleet } from './fleet.ts'
+import { ask, DOCS, KEYS, keysOf, reasonOf, routeOf, take, TOLD_MS, withFleet } from './fleet.ts'
+import type { Asked, Fleet } from './fleet.ts'
 
 const NOT_OWNER = 'ROLLCALL_NOT_OWNER'
-const statesOf = (requests) => requests.map(({ state }) => state)
-const heldOf = (requests) => requests.filter(({ state }) => state === 'held')
+const statesOf = (requests: Asked[]) => requests.map(({ state }) => state)
+const heldOf = (requests: Asked[]) => requests.filter(({ state }) => state === 'held')
 
 describe('one holder', () => {
   test('the owner gets a free key at once and sends nothing, and the others are refused', () =>
@@ -78,7 +80,7 @@ describe('one holder', () => {
     }))
 
   test('a lever for one node and a freeze change nothing', () =>
-    withFleet(3, async ({ net, nodes: [a, b, c], instances }) => {
+    withFleet(3, async ({ net, nodes: [a, b, c], instanceOf }) => {
       const [ofA, ofB, ofC] = [keysOf(a), keysOf(b), keysOf(c)]
       const hold = await take(a, ofA[0])
       pull(a, { kind: 'out-of-service', node: a.id, scope: 'node' })
@@ -88,15 +90,15 @@ describe('one holder', () => {
       expect(statesOf(requests)).toEqual(['held', 'held', 'held', NOT_OWNER])
       expect(hold.signal.aborted).toBe(false)
       b.registry.freeze()
-      for (const node of [a, c]) instances.get(node).unregister()
+      for (const node of [a, c]) instanceOf(node).unregister()
       expect((await take(b, ofC[1])).key).toBe(ofC[1])
     }))
 })
 
 describe('a held key stays', () => {
-  const CHANGES = {
+  const CHANGES: Record<string, (fleet: Fleet) => unknown> = {
     'a new instance': async ({ join }) => (await join('d')).registry.register({ ...DOCS, weight: 1e6 }),
-    'the weight 0': ({ instances, nodes: [, b] }) => instances.get(b).update({ weight: 0 }),
+    'the weight 0': ({ instanceOf, nodes: [, b] }) => instanceOf(b).update({ weight: 0 }),
     'a lever shift': ({ nodes: [a] }) => {
       a.registry.register({ ...DOCS, version: '2.0.0' })
       pull(a, { kind: 'shift', service: 'Docs', version: '2.0.0', percent: 100 })
@@ -109,17 +111,16 @@ describe('a held key stays', () => {
       const [[, b], caller] = [nodes, await join('caller')]
       const [key, free] = keysOf(b)
       const hold = await take(b, key)
-      const made = await CHANGES[change](fleet)
+      await CHANGES[change](fleet)
       await net.run(TOLD_MS)
       expect([...nodes, caller].map((node) => routeOf(node, key))).toEqual(Array(4).fill(b.id))
-      expect(caller.registry.acquire('Docs', undefined, { balance: 'owner', key }).service.node).toBe(b.id)
+      expect(caller.registry.acquire('Docs', undefined, { balance: 'owner', key }).service?.node).toBe(b.id)
       expect([key, free].map((each) => b.registry.owns(DOCS, '*', { key: each }))).toEqual([true, false])
-      expect(caller.registry.lookup('Docs', '*', { balance: 'hash', key }).service.node).not.toBe(b.id)
+      expect(routeOf(caller, key, 'hash')).not.toBe(b.id)
       expect(hold.signal.aborted).toBe(false)
       hold.release()
       await net.run(50)
-      expect(routeOf(caller, key)).not.toBe(b.id)
-      if (made?.instance !== undefined) expect(routeOf(caller, key)).toBe(made.instance.node)
+      expect(routeOf(caller, key)).toBe(routeOf(caller, key, 'hash'))
     }),
   )
 
@@ -172,24 +173,25 @@ describe('a held key stays', () => {
 })
 
 describe('a stop hands over', () => {
-  const STOPS = {
-    'a drain': ({ instance }) => void instance.drain(),
-    'a state that is set by hand': ({ instance }) => instance.setState('unready'),
-    'the end of the registration': ({ instance }) => instance.unregister(),
-    'a lever': ({ a, b }) => pull(a, { kind: 'out-of-service', node: b.id }),
-    'a shutdown': ({ b }) => void b.registry.shutdown({ until: () => undefined }),
-    close: ({ b }) => void b.registry.close(),
-    'close of the tracker': ({ b }) => void b.tracker.close(),
-  }
+  const STOPS: Record<string, (parts: { a: SimNode; b: SimNode; instance: RegistrationHandle }) => unknown> =
+    {
+      'a drain': ({ instance }) => void instance.drain(),
+      'a state that is set by hand': ({ instance }) => instance.setState('unready'),
+      'the end of the registration': ({ instance }) => instance.unregister(),
+      'a lever': ({ a, b }) => pull(a, { kind: 'out-of-service', node: b.id }),
+      'a shutdown': ({ b }) => void b.registry.shutdown({ until: () => undefined }),
+      close: ({ b }) => void b.registry.close(),
+      'close of the tracker': ({ b }) => void b.tracker.close(),
+    }
 
   test.each(Object.keys(STOPS))('%s aborts the hold, and the next owner starts after its release', (stop) =>
-    withFleet(2, async ({ net, nodes: [a, b], instances }) => {
+    withFleet(2, async ({ net, nodes: [a, b], instanceOf }) => {
       const [key] = keysOf(b)
       const hold = await take(b, key)
       const standby = ask(a, key, { wait: true })
-      STOPS[stop]({ a, b, instance: instances.get(b) })
+      STOPS[stop]({ a, b, instance: instanceOf(b) })
       await net.until('the signal aborts', TOLD_MS, () => hold.signal.aborted, 1)
-      expect(hold.signal.reason.code).toBe(NOT_OWNER)
+      expect(reasonOf(hold).code).toBe(NOT_OWNER)
       await net.run(20)
       expect(routeOf(a, key)).toBe(a.id)
       const call = ask(a, key)
@@ -202,23 +204,23 @@ describe('a stop hands over', () => {
   )
 
   test('a request that comes before the news of a drain gets the key', () =>
-    withFleet(2, async ({ net, nodes: [a, b], instances }) => {
+    withFleet(2, async ({ net, nodes: [a, b], instanceOf }) => {
       const request = ask(a, keysOf(b)[0])
       await net.run(300)
-      void instances.get(b).drain()
+      void instanceOf(b).drain()
       await net.run(TOLD_MS)
       expect(request.state).toBe('held')
     }))
 
-  test.each(['shutdown', 'close'])(
+  test.each(['shutdown', 'close'] as const)(
     '%s ends at the release, or else after graceMs with a warning',
     async (stop) => {
       for (const [releaseMs, endMs] of [
         [3_000, 3_000],
         [Infinity, 7_000],
       ]) {
-        const warnings = []
-        const logger = { debug() {}, info() {}, warn: (line) => warnings.push(line), error() {} }
+        const warnings: string[] = []
+        const logger = { debug() {}, info() {}, warn: (line: string) => warnings.push(line), error() {} }
         await withFleet(
           2,
           async ({ net, nodes: [a, b] }) => {
@@ -227,8 +229,12 @@ describe('a stop hands over', () => {
             const standby = ask(a, key, { wait: true })
             if (releaseMs < Infinity) b.clock.setTimer(hold.release, releaseMs)
             const beganAt = net.clock.now()
-            await net.settle(b.registry[stop]({ until: () => undefined }))
-            expect(net.clock.now() - beganAt - endMs).toSatisfy((lateMs) => lateMs >= 0 && lateMs < 500)
+            await net.settle(
+              stop === 'close' ? b.registry.close() : b.registry.shutdown({ until: () => undefined }),
+            )
+            expect(net.clock.now() - beganAt - endMs).toSatisfy(
+              (lateMs: number) => lateMs >= 0 && lateMs < 500,
+            )
             await net.run(20)
             expect(standby.tookMs).toBeGreaterThanOrEqual(endMs)
             expect(warnings.filter((line) => line.includes('cuts 1 hold of a key'))).toHaveLength(
@@ -243,14 +249,14 @@ describe('a stop hands over', () => {
   )
 
   test('waits end with undefined, and later requests are refused at once', () =>
-    withFleet(2, async ({ net, nodes: [a, b], instances }) => {
+    withFleet(2, async ({ net, nodes: [a, b], instanceOf }) => {
       const [key] = keysOf(a)
       const both = () => [ask(b, key, { wait: true }), ask(b, key)]
       const requests = both()
-      instances.get(b).setState('unready')
+      instanceOf(b).setState('unready')
       await net.run(100)
       expect(statesOf(requests)).toEqual(['pending', 'pending'])
-      const drained = instances.get(b).drain()
+      const drained = instanceOf(b).drain()
       requests.push(...both())
       await net.run(0)
       expect(statesOf(requests)).toEqual(['ended', NOT_OWNER, 'ended', NOT_OWNER])
@@ -264,13 +270,14 @@ describe('a stop hands over', () => {
     }))
 
   test('a hold belongs to one instance of its process', () =>
-    withFleet(1, async ({ net, nodes: [a], instances }) => {
+    withFleet(1, async ({ net, nodes: [a], instanceOf }) => {
       a.registry.register(DOCS)
-      const { id } = instances.get(a).instance
-      const isOfFirst = (key) => a.registry.lookup('Docs', '*', { balance: 'owner', key }).service.id === id
+      const { id } = instanceOf(a).instance
+      const isOfFirst = (key: string) =>
+        a.registry.acquire('Docs', '*', { balance: 'owner', key }).service?.id === id
       const expected = KEYS.map(isOfFirst)
       const holds = await net.settle(Promise.all(KEYS.map((key) => a.registry.hold(DOCS, key))))
-      instances.get(a).unregister()
+      instanceOf(a).unregister()
       expect(holds.map(({ signal }) => signal.aborted)).toEqual(expected)
     }))
 
@@ -306,7 +313,7 @@ describe('a split', () => {
           expect(hold.signal.aborted).toBe(false)
           net.partition([a, b], [c, ...callers])
           await net.run(downPeriodMs / 2 + 10)
-          expect(hold.signal.reason.message).toContain('fewer than half')
+          expect(reasonOf(hold).message).toContain('fewer than half')
           expect(heldOf(standbys)).toEqual([])
           hold.release()
           const refused = ask(c, free)
@@ -346,7 +353,7 @@ describe('a split', () => {
       net.heal()
       await net.run(40_000)
       expect(older.signal.aborted).toBe(false)
-      expect(newer.signal.reason.message).toBe('release this key of "Docs": b has held it for longer')
+      expect(reasonOf(newer).message).toBe('release this key of "Docs": b has held it for longer')
       expect([routeOf(a, key), routeOf(b, key)]).toEqual([b.id, b.id])
     }))
 
@@ -375,7 +382,8 @@ describe('a split', () => {
 })
 
 describe('a node that has met no other', () => {
-  const lonely = (net, join) => SimNode.start({ net, name: 'a', join: join.map(simAddress), options: {} })
+  const lonely = (net: SimulatedNetwork, join: string[]) =>
+    SimNode.start({ net, name: 'a', join: join.map(simAddress), options: {} })
 
   test.each([
     [['gone'], 1_000],

@@ -157,6 +157,7 @@ describe('a plain object in place of a definition', () => {
     expect(() => registry.lookup({ name: 'Billing' })).toThrow(
       'version of the service "Billing" is undefined',
     )
+    // @ts-expect-error An instance is no description.
     expect(() => registry.lookup(service)).toThrow('The service has an unknown field "id"')
   })
 })
