@@ -31,12 +31,16 @@ interface Source {
   readonly at?: number
 }
 
+const FAILURES = { id: 'calls failures' }
 const WRITERS = { id: 'fleet writers', row: '8 × 50', own: "`'eager'`" }
 const MESSAGES = { id: 'messages pubsub 4' }
+const MORE_SERVERS = { id: 'messages pubsub 12' }
 
 const SOURCES: readonly Source[] = [
   { what: 'a lookup', id: 'peers', row: 'look up' },
   { what: 'CPU for an HTTP call', id: 'calls cost', row: 'a small GET', own: 'createClient' },
+  { what: 'failed calls of 100,000, a server hangs', ...FAILURES, row: 'hung' },
+  { what: 'failed calls of 100,000, servers are killed', ...FAILURES, row: 'killed' },
   {
     what: 'a new service is found',
     id: 'peers',
@@ -44,16 +48,17 @@ const SOURCES: readonly Source[] = [
     also: { setting: "flush: 'eager'", row: '… with `flush' },
   },
   { what: 'a killed process is gone', id: 'peers', row: 'its process is killed' },
-  { what: 'CPU to start a node', id: 'start', row: 'as installed' },
   { what: 'CPU of an idle node among 24, of one core', id: 'cluster idle 24', row: 'CPU' },
-  { what: '50 processes form a cluster: time', id: 'cluster forming 50', row: 'start' },
-  { what: '50 processes form a cluster: CPU of all', id: 'cluster forming 50', row: 'CPU' },
   { what: 'presence: CPU to track 100,000 users', id: 'presence', row: 'fill' },
   { what: 'presence: CPU of 8 busy servers in 10 s', ...WRITERS },
-  { what: 'presence: their delay, 99th percentile', ...WRITERS, at: 1 },
-  { what: 'messages a second (more is better)', ...MESSAGES, row: '200 bytes' },
-  { what: 'messages: CPU of all for one', ...MESSAGES, row: '… at 500 a second' },
-  { what: 'messages: their delay, 99th percentile', ...MESSAGES, row: '… delay' },
+  { what: 'presence: delay among these 8 servers', ...WRITERS, at: 1 },
+  { what: 'messages of 200 bytes a second (more is better)', ...MESSAGES, row: '200 bytes' },
+  { what: 'messages of 64 KiB a second (more is better)', ...MESSAGES, row: '64 KiB' },
+  { what: 'CPU for a message, 4 servers', ...MESSAGES, row: '… at 500 a second' },
+  { what: 'CPU for a message, 12 servers', ...MORE_SERVERS, row: '… at 50 a second' },
+  { what: 'delay of a message, 4 servers', ...MESSAGES, row: '… delay' },
+  { what: 'delay of a message, 12 servers', ...MORE_SERVERS, row: '… delay' },
+  { what: 'delay with Socket.IO, 12 servers', id: 'messages socket.io 12', row: '… delay' },
 ]
 
 /** The figures of the page of measurements that the README repeats. */
@@ -61,7 +66,7 @@ export const headlinesOf = (page: string): Headline[] =>
   SOURCES.map(({ what, id, row, own = 'rollcall', also, at = 0 }) => {
     const read = (inRow: string, column: string): string[] =>
       cellOf(page, id, inRow, column)
-        ?.match(/[\d.]+ (?:[nµm]?s\b|%)|^[\d,]+$/g)
+        ?.match(/[\d.]+ (?:[nµm]?s\b|%)|^[\d,]+(?=$| \()/g)
         ?.slice(at, at + 1) ?? []
     const figures = SYSTEMS.flatMap((system): Figure[] => [
       ...read(row, system === 'rollcall' ? own : system).map((value) => ({ system, value })),
