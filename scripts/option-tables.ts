@@ -19,7 +19,7 @@ export type Table = readonly (readonly string[])[]
 type Length = 'sentence' | 'paragraph'
 
 /** A value as a program writes it, in code type. */
-export const literal = (value: unknown): string =>
+const literal = (value: unknown): string =>
   `\`${typeof value === 'string' ? `'${value}'` : JSON.stringify(value)}\``
 
 const DEFAULT = /^Default:? /

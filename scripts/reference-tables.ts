@@ -5,14 +5,11 @@ import { EXIT_MEANINGS } from '../src/cli/exit.ts'
 import { OPENAPI } from '../src/http/openapi/openapi.ts'
 import type { Operation } from '../src/http/openapi/types.ts'
 import { METRICS, PROXY_METRICS } from '../src/metrics/definitions.ts'
-import { PROFILES } from '../src/node/profiles.ts'
 import { SECRET_VARIABLES, VARIABLES } from '../src/node/settings/variable-names.ts'
 import { itemsOf } from './doc-comments.ts'
-import { literal, OPTION_TABLES, type Table } from './option-tables.ts'
+import { OPTION_TABLES, type Table } from './option-tables.ts'
 
 const code = (text: string): string => `\`${text}\``
-
-const PROFILE_OPTIONS = Object.keys(PROFILES.default) as (keyof typeof PROFILES.default)[]
 
 const EXAMPLES: Readonly<Record<keyof typeof VARIABLES, string>> = {
   name: 'billing-1',
@@ -81,13 +78,6 @@ const metricTable = (metrics: Readonly<Record<string, Metric>>): Table => [
 export const TABLES: Readonly<Record<string, Table>> = {
   ...OPTION_TABLES,
   variables,
-  profiles: [
-    ['option', ...Object.keys(PROFILES).map(code)],
-    ...PROFILE_OPTIONS.map((option) => [
-      code(option),
-      ...Object.values(PROFILES).map((profile) => literal(profile[option])),
-    ]),
-  ],
   errors: errorTable(false),
   reportedErrors: errorTable(true),
   findings,

@@ -32,7 +32,10 @@ const MEASURES = [
   { what: 'CPU of all until then', of: ({ cpuSeconds }: Run): number => cpuSeconds },
 ]
 
-/** Starts the systems in turns. The processes overload a small machine, so single runs differ. */
+/**
+ * Starts the systems in turns. All processes of one start at the same moment, with one seed, one service each and the default
+ * options. They overload a small machine, so single runs differ. The CPU includes the start of the processes.
+ */
 export async function forming(nodes: number): Promise<string> {
   const [own = [], other = [], released = []] = await inTurns(allSystems(), async (start) =>
     measureForming(await start(nodes), 0),

@@ -107,6 +107,11 @@ export interface TrackerOptions {
   /**
    * Estimated memory of the entries of all other nodes, bytes. One owner may take a quarter. Above that, its writes throw
    * `ROLLCALL_LIMIT_EXCEEDED`. Services and levers have room beyond it. With a heap below 2 GB, the default is lower.
+   *
+   * A node whose copies do not fit first drops the entries of nodes that are down. Above 1.25 times the limit, it also drops
+   * those of some nodes that are up, and fires `rejected`. It keeps their services and levers, and presence does not report
+   * their users as offline. When there is room again, the node fetches their entries, usually within seconds. Until then, the
+   * nodes behind a full hub lack them too.
    */
   readonly maxReplicaBytes?: number
   /** Longest topic, key and node name, bytes. Must be the same on every node. */

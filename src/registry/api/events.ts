@@ -118,7 +118,10 @@ export interface AuditEvent {
   readonly version: string | undefined
   /** Id of the instance. */
   readonly instance: string | undefined
-  /** Why the instance or the node is gone, or why the instance was rejected. Why a lever was pulled, or why it ended. */
+  /**
+   * Why the instance or the node is gone, or why the instance was rejected. Why a lever was pulled, or why it ended. It is
+   * `lever` if a lever has changed the instance.
+   */
   readonly reason: string | undefined
   /** For `omit`: how many events were left out. Otherwise 0. */
   readonly omitted: number

@@ -42,6 +42,9 @@ export interface MeshOptions {
    * A name means all its addresses, and this node dials some of them. It dials for as long as it runs, and resolves
    * names at every attempt. Give several, so that a node that starts alone finds the cluster while some of them are
    * down.
+   *
+   * @example
+   * join: async () => (await resolveSrv('_rollcall._tcp.example.com')).map(({ name, port }) => `${name}:${port}`)
    */
   readonly join?: string | JoinFunction | readonly (string | JoinFunction)[]
   /**
