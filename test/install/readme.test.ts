@@ -96,7 +96,7 @@ test.each([
   ).toEqual([])
 })
 
-test('two trackers of the README see the jobs of each other, and notice a kill', async () => {
+test('two trackers of the README see the jobs and the messages of each other, and notice a kill', async () => {
   const folder = await projectWith('')
   const { range } = await freePorts(4)
   const code = blocks.find((each) => each.startsWith('// jobs.mjs'))!
@@ -116,13 +116,19 @@ test('two trackers of the README see the jobs of each other, and notice a kill',
   }
 
   const a = start('a')
-  await expect.poll(() => a.seen, patience).toBe('import-a runs\n')
+  // Entries and messages have no common order.
+  const linesOfA = () => a.seen.trimEnd().split('\n').sort()
+  const ofA = ['hello from a', 'import-a runs']
+  await expect.poll(linesOfA, patience).toEqual(ofA)
   const b = start('b')
-  await expect.poll(() => a.seen, patience).toBe('import-a runs\nimport-b runs\n')
+  const ofBoth = [...ofA, 'hello from b', 'import-b runs'].sort()
+  await expect.poll(linesOfA, patience).toEqual(ofBoth)
   await expect
     .poll(() => shell(folder, `echo "list('jobs')" | npx --no rollcall console a`, ownConsoles), patience)
     .toMatch(/^import-a +a +\{"progress":0\}\nimport-b +b +\{"progress":0\}$/m)
 
   b.child.kill('SIGKILL')
-  await expect.poll(() => a.seen, patience).toMatch(/\nimport-b has ended\nb is down: refused\n$/)
+  await expect
+    .poll(linesOfA, patience)
+    .toEqual([...ofBoth, 'import-b has ended', 'messages may be lost'].sort())
 })
