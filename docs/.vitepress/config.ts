@@ -40,6 +40,7 @@ export default defineConfig({
           { text: 'Offering', link: '/offering' },
           { text: 'Finding', link: '/finding' },
           { text: 'Calling', link: '/calling' },
+          { text: 'Holding a key', link: '/keys' },
           { text: 'Stopping', link: '/stopping' },
           { text: 'Frameworks and runtimes', link: '/frameworks' },
           { text: 'Testing', link: '/testing' },

@@ -1,19 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createClient, startRegistry } from 'rollcall/service'
+import { openDocument } from './client.ts'
 
-// Sends one edit to the owner of a document. See server.ts.
+// Adds a line to a document, and prints the document. See server.ts.
 
-const [id = 'readme', edit = ''] = process.argv.slice(2)
+const [proxyUrl = 'ws://127.0.0.1:8080', name = 'readme', line = 'Hello'] = process.argv.slice(2)
 
-await using registry = await startRegistry()
-await using documents = createClient(registry, { name: 'Documents', version: '1.0.0' }, { balance: 'owner' })
-const send = (): Promise<Response> => documents(`/${id}`, { key: id, method: 'POST', body: edit })
-
-let response = await send()
-// 421: the document is just moving to another server, and the edit was not stored.
-for (let retries = 0; response.status === 421 && retries < 50; retries++) {
-  await sleep(100)
-  response = await send()
-}
-if (!response.ok) throw new Error(`the edit was answered with ${response.status}`)
-console.log(await response.text())
+const provider = openDocument(proxyUrl, name)
+await new Promise((resolve) => provider.on('synced', resolve))
+const text = provider.document.getText()
+text.insert(text.length, `${line}\n`)
+while (provider.hasUnsyncedChanges) await sleep(10)
+console.log(text.toJSON().trimEnd())
+provider.destroy()
+provider.document.destroy()

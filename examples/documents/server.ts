@@ -1,58 +1,67 @@
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
-import { defineService } from 'rollcall'
+import { addAbortListener } from 'node:events'
+import { Hocuspocus, type Document } from '@hocuspocus/server'
+import type { Hold } from 'rollcall'
 import { serve, startRegistry } from 'rollcall/service'
+import { WebSocketServer, type WebSocket } from 'ws'
+import { Store } from './store.ts'
 
-// Numbers the edits of documents. Each document has one owner, which keeps its last number in memory.
-// The folder stands for a database that all servers share.
+// A collaborative editor on several servers. Each open document is in the memory of one server, which holds its key.
 //
-//   ROLLCALL_LISTEN=127.0.0.1:7400 node examples/documents/server.ts ./edits
-//   ROLLCALL_JOIN=127.0.0.1:7400 node examples/documents/server.ts ./edits 1.0.1
-//   ROLLCALL_JOIN=127.0.0.1:7400 node examples/documents/edit.ts readme 'Hello'
+//   ROLLCALL_LISTEN=127.0.0.1:7400 node examples/documents/proxy.ts 8080
+//   ROLLCALL_JOIN=127.0.0.1:7400 node examples/documents/server.ts documents.db
+//   ROLLCALL_JOIN=127.0.0.1:7400 node examples/documents/server.ts documents.db 1.0.1
+//   node examples/documents/edit.ts ws://127.0.0.1:8080 readme 'Hello'
 
-const [folder = 'edits', version = '1.0.0'] = process.argv.slice(2)
-mkdirSync(folder, { recursive: true })
-
-const Documents = defineService({ name: 'Documents', version })
+const [file = 'documents.db', version = '1.0.0'] = process.argv.slice(2)
+const Documents = { name: 'Documents', version }
+const store = new Store(file)
 const registry = await startRegistry()
-const owns = (key: string): boolean => registry.owns(Documents, undefined, { key })
 
-const lastNumbers = new Map<string, number>()
-// A document that has moved away may come back with more edits.
-registry.watch(Documents).subscribe(() => {
-  for (const id of lastNumbers.keys()) if (!owns(id)) lastNumbers.delete(id)
+const holds = new WeakMap<Document, Hold>()
+/** The document in the URL of each socket. The proxy has chosen this server for it. */
+const routes = new WeakMap<WebSocket, string | null | undefined>()
+
+/* oxlint-disable typescript/require-await -- each hook of Hocuspocus must return a promise */
+const hocuspocus = new Hocuspocus<{ socket: WebSocket }>({
+  // A client names its document again in each message. Check its rights in `onAuthenticate`.
+  async onConnect({ documentName, context }) {
+    if (documentName !== routes.get(context.socket)) throw new Error('the URL names another document')
+  },
+  // Hocuspocus loads a document once for all its clients, so they share the hold.
+  async onLoadDocument({ document }) {
+    const hold = await registry.hold(Documents, document.name).catch((error: unknown) => {
+      // Its clients connect again, and the proxy then chooses again.
+      for (const socket of sockets.clients) if (routes.get(socket) === document.name) socket.terminate()
+      throw error
+    })
+    holds.set(document, hold)
+    // Hocuspocus destroys a document when its last client has gone and it is saved, or if it cannot be loaded.
+    document.on('destroy', () => hold.release())
+    store.load(document)
+  },
+  // Not `close`: that waits for an answer, so one silent client would delay the handover.
+  async connected({ connection, context }) {
+    const signal = holds.get(connection.document)?.signal ?? AbortSignal.abort()
+    const leave = addAbortListener(signal, () => context.socket.terminate())
+    connection.onClose(() => leave[Symbol.dispose]())
+  },
+  async onStoreDocument({ document }) {
+    // Rarely, a key has two holders. Yjs can merge what the other one has saved.
+    while (!store.save(document)) {
+      console.log(`the store refused a stale write of ${document.name}`)
+      store.load(document)
+    }
+  },
 })
 
-await serve(registry, Documents, async (request, response) => {
-  const id = /^\/([\w-]{1,100})$/.exec(request.url ?? '')?.[1]
-  if (id === undefined) return void response.writeHead(404).end()
-  const edit = await text(request)
-  // The caller may know of a change before this node does, or after it. 421 tells it to try again.
-  const number = owns(id) ? store(id, edit) : undefined
-  if (number === undefined) response.writeHead(421).end()
-  else response.end(JSON.stringify({ number, server: process.pid }))
-})
+const sockets = new WebSocketServer({ noServer: true })
+const { server } = await serve(registry, Documents, (_, response) => response.writeHead(426).end())
+server?.on('upgrade', (request, stream, head) =>
+  sockets.handleUpgrade(request, stream, head, (socket) => {
+    routes.set(socket, URL.parse(request.url ?? '', 'http://localhost')?.searchParams.get('doc'))
+    const client = hocuspocus.handleConnection(socket, new Request('http://localhost'), { socket })
+    socket.on('message', (data: Buffer) => client.handleMessage(data))
+    socket.on('close', () => client.handleClose()).on('error', console.error)
+  }),
+)
 console.log(`server ${process.pid} is ready`)
-
-// A job for one node: it runs on the owner of its name.
-setInterval(() => {
-  if (owns('job:report')) console.log(`reporting on ${process.pid}`)
-}, 1_000).unref()
-
-/** Returns the number of the edit. Undefined if another server has just used that number. */
-function store(id: string, edit: string): number | undefined {
-  const pathOf = (number: number): string => join(folder, `${id}.${number}`)
-  let last = lastNumbers.get(id)
-  if (last === undefined) for (last = 0; existsSync(pathOf(last + 1));) last++
-  try {
-    // Two owners can overlap, so the store must refuse a number that exists, as a unique index does.
-    writeFileSync(pathOf(last + 1), edit, { flag: 'wx' })
-  } catch (error) {
-    lastNumbers.delete(id)
-    if ((error as NodeJS.ErrnoException).code === 'EEXIST') return undefined
-    throw error
-  }
-  lastNumbers.set(id, last + 1)
-  return last + 1
-}
