@@ -119,6 +119,7 @@ export type {
   UnansweredNode,
   View,
   ViewedCalls,
+  ViewedHolds,
   ViewedLever,
   ViewedNode,
   ViewedOptions,

@@ -1,5 +1,6 @@
 import type { CommandName } from '../console/server/remote-commands.ts'
 import {
+  printHolders,
   printLookup,
   printExplanations,
   printNodes,
@@ -17,7 +18,7 @@ import { printHistory, printPastLookup } from '../console/output/journal.ts'
 import type { JournalRecord, PastLookup } from '../registry/operations/journal/types.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'
-import type { Explanation, LookupResult } from '../registry/api/lookups.ts'
+import type { Explanation, LookupOptions, LookupResult } from '../registry/api/lookups.ts'
 import type { Snapshot } from '../registry/api/watches.ts'
 import { runDoctor, watchDoctor } from './doctor.ts'
 import { printEvent, type LiveEvent } from '../console/output/event-line.ts'
@@ -86,7 +87,7 @@ export async function queryConsole(call: CallNode, query: ConsoleQuery, printer:
       if (query.all === true) return await printAllLevers(call, values as Lever[], printer)
       return await printList(values as Lever[], printLevers, printer)
     case 'lookup':
-      return await printResult(call, first as LookupResult, printer)
+      return await printResult(call, args, first as LookupResult, printer)
     case 'metrics':
       await (printer.json ? printer.writeJson(first) : printer.write(first as string))
       return EXIT.ok
@@ -182,11 +183,28 @@ async function printPast(past: PastLookup, printer: Printer): Promise<Exit> {
 const printDrained = (instances: readonly Instance[], width: number): string =>
   instances.length === 0 ? '(nothing to drain)' : printServices(instances, [], width)
 
-async function printResult(call: CallNode, result: LookupResult, printer: Printer): Promise<Exit> {
+/** The lookup can do without them, because a proxy may pass only some routes. */
+async function holdersOf(call: CallNode, args: ConsoleQuery['args'], printer: Printer): Promise<string> {
+  if ((args['options'] as LookupOptions | undefined)?.key === undefined) return ''
+  try {
+    return printHolders(await valuesOf<Explanation>(call, 'explain', args))
+  } catch {
+    printer.printWarning('the holder of the key could not be read. "rollcall explain" says why')
+    return ''
+  }
+}
+
+async function printResult(
+  call: CallNode,
+  args: ConsoleQuery['args'],
+  result: LookupResult,
+  printer: Printer,
+): Promise<Exit> {
   const warning = result.degraded ? ' (degraded: the data of this node may be old)' : ''
+  const holders = printer.json ? '' : await holdersOf(call, args, printer)
   if (printer.json) await printer.writeJson(result)
   else if (result.ok)
-    await printer.writeTable(printLookup(result, await nodesForTable(call, printer), printer.width))
-  else printer.printNote(`no matching instance: ${result.error}${warning}`)
+    await printer.writeTable(printLookup(result, await nodesForTable(call, printer), printer.width) + holders)
+  else printer.printNote(`no matching instance: ${result.error}${warning}${holders}`)
   return result.ok ? EXIT.ok : EXIT.notFound
 }

@@ -137,7 +137,7 @@ export class RegistryParts {
     const journal = (this.journal = new Journal(core))
     const unavailable = (this.unavailable = new UnavailableServices(index, clock))
     this.levers = new LeverDesk({ ...core, overlay: overrides, journal, registrations })
-    this.doctor = new Doctor({ ...core, unavailable, calls: blame, levers: this.levers })
+    this.doctor = new Doctor({ ...core, unavailable, calls: blame, levers: this.levers, holds: this.holds })
   }
 
   /** The present incarnation of this node. */

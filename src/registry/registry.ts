@@ -385,7 +385,7 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
 
   /**
    * Why `lookup` would or would not return each known instance. With a `key`, only the instance that gets this key is
-   * `returned`. Slow if many nodes are down. Throws as `lookup`.
+   * `returned`, and its holder has `heldSince`. Slow if many nodes are down. Throws as `lookup`.
    */
   explain(service: ServiceRef, requirement?: string, options?: LookupOptions): readonly Explanation[] {
     return this.#parts.lookups.explain(service, requirement, options)
@@ -393,7 +393,7 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
 
   /**
    * `explain` for the past moment `at`, and what has changed since. If the journal does not reach back so far, `known` is
-   * false. Cost: one pass over the journal. Throws as `lookup`.
+   * false. It knows no holds, so a key goes where its hash says. Cost: one pass over the journal. Throws as `lookup`.
    */
   why(service: ServiceRef, requirement?: string, options?: WhyOptions): PastLookup {
     return explainPast(this.#parts, service, requirement, options)

@@ -79,6 +79,14 @@ export interface ViewedCalls {
   readonly failing: boolean
 }
 
+/** The holds of one service on one node that were told to end over 5 s ago, and are still open. */
+export interface ViewedHolds {
+  readonly service: string
+  readonly count: number
+  /** A few of them. A long key is shortened. `forMs`: the time since its signal aborted. */
+  readonly oldest: readonly { readonly key: string; readonly reason: string; readonly forMs: number }[]
+}
+
 /** What a node says about itself and the cluster. */
 export interface View {
   readonly name: string
@@ -107,6 +115,8 @@ export interface View {
   readonly omittedCalls: number
   /** Missing for a node of release 0.12. */
   readonly pubsubs?: ViewedPubSubs
+  /** As many as fit, the oldest first. Missing if there are none. */
+  readonly overdueHolds?: readonly ViewedHolds[]
   /** Number of rows that did not fit into the view. */
   readonly omitted: { readonly nodes: number; readonly services: number; readonly levers: number }
 }
@@ -170,6 +180,12 @@ const called = objectOf<ViewedCalls>({
   failing: flag,
 })
 
+const holds = objectOf<ViewedHolds>({
+  service: text,
+  count: amount,
+  oldest: listOf(objectOf({ key: text, reason: text, forMs: amount })),
+})
+
 const timedView = objectOf<TimedView>({
   view: objectOf<View>({
     name: text,
@@ -189,6 +205,7 @@ const timedView = objectOf<TimedView>({
     calls: listOf(called),
     omittedCalls: amount,
     pubsubs: optional(pubsubsShape),
+    overdueHolds: optional(listOf(holds)),
     omitted: objectOf({ nodes: amount, services: amount, levers: amount }),
   }),
   wallMs: amount,
@@ -206,7 +223,16 @@ export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
   const { pubsubs: told = NO_PUBSUBS } = view
   const facts = {
     ...timed,
-    view: { ...view, neighbours: [], nodes: [], services: [], levers: [], calls: [], pubsubs: NO_PUBSUBS },
+    view: {
+      ...view,
+      neighbours: [],
+      nodes: [],
+      services: [],
+      levers: [],
+      calls: [],
+      pubsubs: NO_PUBSUBS,
+      overdueHolds: view.overdueHolds && [],
+    },
   }
   let room = maxBytes - SPARE_BYTES - utf8Length(JSON.stringify(facts))
   /** The first rows that fit into a share of the room that is left. */
@@ -223,6 +249,7 @@ export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
   }
   const neighbours = take(view.neighbours, 1 / 3)
   const levers = take(view.levers, 1 / 3)
+  const overdueHolds = view.overdueHolds && take(view.overdueHolds, 1 / 3)
   const names = take(told.names, 1 / 3)
   const losses = take(told.losses, 1 / 5)
   const firstLinks = take(told.links.filter(hasFigures), 1 / 2)
@@ -242,7 +269,18 @@ export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
   return new TextEncoder().encode(
     JSON.stringify({
       ...timed,
-      view: { ...view, neighbours, nodes, services, levers, calls, omittedCalls, pubsubs, omitted },
+      view: {
+        ...view,
+        neighbours,
+        nodes,
+        services,
+        levers,
+        calls,
+        omittedCalls,
+        pubsubs,
+        overdueHolds,
+        omitted,
+      },
     }),
   )
 }

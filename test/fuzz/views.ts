@@ -50,6 +50,9 @@ const view: View = {
   levers: [{ id: '5d41402a', effect: 'Mail is out of service', reason: 'test', leftMs: 900 }],
   calls: [{ service: 'Web', version: '1.0.0', calls: 9, failures: 1, abandoned: 0, failing: false }],
   omittedCalls: 0,
+  overdueHolds: [
+    { service: 'Docs', count: 4, oldest: [{ key: 'doc 1', reason: 'it drains', forMs: 6_000 }] },
+  ],
   pubsubs: {
     names: [{ name: 'chat', lost: 2, sockets: 1, streams: 0 }],
     links: [

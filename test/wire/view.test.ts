@@ -66,3 +66,11 @@ test('a view never exceeds its size, and counts the rows that it leaves out', ()
     })
   }
 })
+
+test('a view keeps as many services with overdue holds as fit', () => {
+  const sample = decodeView(SAMPLE_VIEW)
+  const overdueHolds = Array.from({ length: 500 }, (_, at) => ({ service: `S${at}`, count: 1, oldest: [] }))
+  const bytes = encodeView({ ...sample, view: { ...sample.view, overdueHolds } }, 4_096)
+  expect(bytes.length).toBeLessThanOrEqual(4_096)
+  expect(decodeView(bytes).view.overdueHolds?.slice(0, 10)).toEqual(overdueHolds.slice(0, 10))
+})

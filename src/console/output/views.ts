@@ -54,6 +54,10 @@ export const printNodes = (nodes: readonly Node[], width: number): string => pri
 export const printExplanations = (list: readonly Explanation[], width: number): string =>
   list.length === 0 ? '(no instances)' : printTable(list, EXPLANATION, width)
 
+/** A further line for each holder of the key. */
+export const printHolders = (list: readonly Explanation[]): string =>
+  list.map(({ heldSince, text }) => (heldSince === undefined ? '' : `\n${printable(text)}`)).join('')
+
 export const printLookup = (result: LookupResult, nodes: readonly Node[], width: number): string =>
   (result.ok ? printServices([result.service], nodes, width) : `(${result.error})`) +
   printFlags(result.ok && result.stale, result.degraded)
@@ -72,8 +76,12 @@ export const viewNodes = (nodes: readonly Node[], width: number): readonly Node[
 export const viewExplanations = (list: readonly Explanation[], width: number): readonly Explanation[] =>
   withPrinter(list, () => printExplanations(list, width))
 
-export const viewLookup = (result: LookupResult, nodes: readonly Node[], width: number): LookupResult =>
-  withPrinter(result, () => printLookup(result, nodes, width))
+export const viewLookup = (
+  result: LookupResult,
+  nodes: readonly Node[],
+  width: number,
+  ofKey: readonly Explanation[] = [],
+): LookupResult => withPrinter(result, () => printLookup(result, nodes, width) + printHolders(ofKey))
 
 export const viewDiagnostics = <Diagnostics extends object>(diagnostics: Diagnostics): Diagnostics =>
   withPrinter(diagnostics, () => inspect(diagnostics, { depth: null, maxArrayLength: null }))

@@ -165,7 +165,12 @@ export class ReplCommands {
       services: (name?: string, options?: { readonly node?: string }): readonly Instance[] =>
         viewServices(servicesOf(registry, output, name, options), registry.nodes(), output.width),
       lookup: (name: string, requirement?: string, options?: LookupOptions): LookupResult =>
-        viewLookup(registry.lookup(name, requirement, options), registry.nodes(), output.width),
+        viewLookup(
+          registry.lookup(name, requirement, options),
+          registry.nodes(),
+          output.width,
+          options?.key === undefined ? [] : registry.explain(name, requirement, options),
+        ),
       explain: (name: string, requirement?: string, options?: LookupOptions): readonly Explanation[] =>
         viewExplanations(registry.explain(name, requirement, options), output.width),
       why: (name: string, requirement?: string, options: WithMoment<WhyOptions, 'at'> = {}): PastLookup =>

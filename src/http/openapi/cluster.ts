@@ -90,11 +90,14 @@ const view = object(
     ),
     omittedCalls: count,
     pubsubs: viewedPubSubs,
+    overdueHolds: listOf(
+      object({ service: text, count, oldest: listOf(object({ key: text, reason: text, forMs: ms })) }),
+    ),
     omitted: object({ nodes: count, services: count, levers: count }),
     clockOffsetMs: { type: 'number' },
     roundTripMs: ms,
   },
-  ['administrators', 'pubsubs'],
+  ['administrators', 'pubsubs', 'overdueHolds'],
 )
 
 const finding = object(

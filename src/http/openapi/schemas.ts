@@ -141,8 +141,9 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
       returned: flag,
       reason: oneOf(...EXPLAIN_REASONS),
       text,
+      heldSince: { type: 'number', description: 'Since when it holds the given key, in ms since the epoch.' },
     },
-    ['instance'],
+    ['instance', 'heldSince'],
   ),
   Registration: object({ id: text, leaseMs: ms, instance: ref('Instance') }),
   RegistrationBody: {

@@ -25,6 +25,7 @@ export const EXPLAIN_REASONS: readonly string[] = [
     'down',
     'invalid',
     'unauthorized',
+    'unlisted',
   ] as const),
   ...(['out-of-service', 'shift', 'key'] as const),
 ] satisfies readonly ExplainReason[]

@@ -260,13 +260,17 @@ export type ExplainReason =
   | 'invalid'
   /** The option `authorize` refuses it. */
   | 'unauthorized'
+  /** It still holds the given key, but it has ended, or a freeze hides it. */
+  | 'unlisted'
 
 export interface Explanation {
-  /** Undefined for `invalid`. */
+  /** Undefined for `invalid` and `unlisted`. */
   readonly instance: Instance | undefined
   readonly node: NodeId
   readonly returned: boolean
   readonly reason: ExplainReason
   /** The reason in words. */
   readonly text: string
+  /** Only if it holds the given key, whether it is ready or not: since when, in ms since the epoch on the clock of its node. */
+  readonly heldSince?: number
 }

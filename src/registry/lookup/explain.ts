@@ -20,7 +20,7 @@ import { Answer, NO_OUTLIERS } from './answer.ts'
 import { lowestVersionOf } from './groups.ts'
 
 /** Reasons for instances on nodes that are up. */
-type VisibleReason = Exclude<ExplainReason, 'down' | 'invalid' | 'unauthorized'>
+type VisibleReason = Exclude<ExplainReason, 'down' | 'invalid' | 'unauthorized' | 'unlisted'>
 
 interface InstanceVerdict {
   readonly instance: Instance
@@ -108,9 +108,22 @@ function judgeVisible(
           : 'older'
     return { instance, reason, best, suspicion }
   })
-  const holder = holderOfKey(answer, lookUp)
+  const holder = holderOutOfReach(query, index, verdicts) ?? holderOfKey(answer, lookUp)
   if (holder === undefined) return { returned, verdicts }
   return { returned: new Set([holder.id]), verdicts: verdicts.map((verdict) => withKey(verdict, holder)) }
+}
+
+/** A held key stays with its holder even if this host cannot reach it. The lookup then finds nothing. */
+function holderOutOfReach(
+  { name, key, isAgreed }: Query,
+  index: ServiceIndex,
+  verdicts: readonly InstanceVerdict[],
+): Instance | undefined {
+  const [claim] = isAgreed && key !== undefined ? index.claimsOf(name, key) : []
+  return verdicts.find(
+    ({ instance, reason }) =>
+      instance.id === claim?.instance && instance.state === 'ready' && isAboutReach(reason),
+  )?.instance
 }
 
 /** Undefined if the query has no key, or nothing matches. */

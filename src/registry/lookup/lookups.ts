@@ -42,10 +42,11 @@ import type { Overrides } from '../stages/line.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import type { Observer, Step } from '../state/steps.ts'
 import { explainInvalid, explainRefused, explainService, withFreeze } from './explain.ts'
+import { withHolds } from './explain-holds.ts'
 
 export interface LookupsParts extends Pick<
   RegistryNode,
-  'tracker' | 'clock' | 'options' | 'thaw' | 'readiness' | 'catchingUp'
+  'tracker' | 'clock' | 'options' | 'thaw' | 'readiness' | 'catchingUp' | 'nodeInfo'
 > {
   readonly index: ServiceIndex
   /** See `Snapshot.epoch`. */
@@ -184,18 +185,22 @@ export class Lookups implements Observer {
   }
 
   explain(service: ServiceRef, requirement?: string, options?: LookupOptions): readonly Explanation[] {
-    const { queries, tracker, index, calls, authorizer, overrides } = this.#parts
+    const { queries, tracker, index, calls, authorizer, overrides, nodeInfo } = this.#parts
     const query = readQuery(queries, service, requirement, options)
     const down = tracker.hidden(SERVICE_TOPIC, query.name).flatMap(validOf)
     const { visible, hidden } = explainService(query, index, calls, down, (each) => this.#pool.peek(each))
     const entries = tracker.getByKey(SERVICE_TOPIC, query.name)
     const refused = entries.filter((entry) => authorizer.isRefused(entry)).flatMap(validOf)
-    return [
+    const all = [
       ...withFreeze(visible, overrides.freeze),
       ...hidden,
       ...explainRefused(refused.map((entry) => index.instanceOf(entry))),
       ...explainInvalid(entries),
     ]
+    const { name, key } = query
+    return key === undefined
+      ? all
+      : withHolds(all, key, index.claimsOf(name, key), (node) => nodeInfo(node)?.name || node)
   }
 
   services(name?: string, options: Pick<FilterOptions, 'node'> = {}): readonly Instance[] {

@@ -21,7 +21,7 @@ export interface ViewSources {
 export function ownView(options: ResolvedTrackerOptions, sources: ViewSources): View {
   const { name, zone = null, transport } = options
   const { self, nodes, lateTicks } = sources.diagnostics
-  const { frozen, services, levers, omitted, administrators, calls } = sources.services
+  const { frozen, services, levers, omitted, administrators, calls, overdueHolds = [] } = sources.services
   const rows = nodes.map((node) => rowOf(node, sources.dials.get(node.id) ?? null))
   return {
     name,
@@ -41,6 +41,7 @@ export function ownView(options: ResolvedTrackerOptions, sources: ViewSources): 
     calls: calls.slice(0, MAX_CALL_ROWS),
     omittedCalls: Math.max(0, calls.length - MAX_CALL_ROWS),
     pubsubs: sources.pubsubs,
+    ...(overdueHolds.length > 0 && { overdueHolds }),
     omitted: { nodes: 0, services: omitted, levers: 0 },
   }
 }

@@ -5,6 +5,7 @@ import type { View } from '../../wire/view.ts'
 export type {
   View,
   ViewedCalls,
+  ViewedHolds,
   ViewedLever,
   ViewedNode,
   ViewedOptions,
@@ -52,7 +53,7 @@ export interface Survey {
 }
 
 /** The part of a view that the registry knows. `omitted`: number of further services. */
-export type ServicesView = Pick<View, 'frozen' | 'services' | 'levers' | 'calls'> & {
+export type ServicesView = Pick<View, 'frozen' | 'services' | 'levers' | 'calls' | 'overdueHolds'> & {
   readonly omitted: number
   readonly administrators: readonly NodeId[] | null
 }

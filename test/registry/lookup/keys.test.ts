@@ -198,6 +198,12 @@ describe('owner', () => {
         .map(({ reason }) => reason)
         .sort(),
     ).toEqual(['key', 'loopback'])
+
+    const held = KEYS[homes().findIndex((id) => id !== 'noinstance')]
+    const instance = before.find((id) => id.startsWith('n1/'))
+    Object.assign(registry.index, { claimsOf: () => [{ service: 'Web', node: 'n1', instance, since: 1 }] })
+    expect(idOf(selector.next(held))).toBe('noinstance')
+    expect(registry.explain({ ...selector.query, key: held }).filter(({ returned }) => returned)).toEqual([])
   })
 
   test('returns no stale instance, whatever the default of the registry is', async () => {

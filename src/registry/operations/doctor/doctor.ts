@@ -10,9 +10,11 @@ import { viewOfLever } from '../../api/describe-lever.ts'
 import { checkName } from '../../lookup/query.ts'
 import type { OutlierRules } from '../../balance/outlier.ts'
 import type { Blame } from '../../observers/blame/blame.ts'
+import type { Holds } from '../../holds/holds.ts'
 import type { LeverDesk } from '../levers/lever-desk.ts'
 import { findProblems } from './findings.ts'
 import { Look, pauseMsOf, type Observation } from './look.ts'
+import { overdueHolds } from './overdue-holds.ts'
 import { instancesOf, ownFacts } from './own-facts.ts'
 import { pubsubsOf } from './pubsubs.ts'
 import { ServiceCounts } from './service-counts.ts'
@@ -43,6 +45,7 @@ export interface DoctorParts extends Pick<
   readonly unavailable: UnavailableServices
   readonly levers: LeverDesk
   readonly calls: Blame
+  readonly holds: Pick<Holds, 'services'>
   readonly outliers: Pick<OutlierRules, 'safeRollouts'>
 }
 
@@ -76,12 +79,13 @@ export class Doctor {
   #startedAt = -Infinity
 
   constructor(parts: DoctorParts) {
-    const { tracker, clock, views, index, line, unavailable, levers, calls, outliers } = parts
+    const { tracker, clock, views, index, line, unavailable, levers, calls, holds, outliers } = parts
     const counts = new ServiceCounts({ index, unavailable, clock, deadlines: views.deadlines })
     views.useServices(() =>
       Promise.resolve({
         ...counts.view(),
         calls: calls.view(clock.now(), (service, version) => instancesOf(index, service, version).length),
+        overdueHolds: overdueHolds(holds.services, clock.now()),
         frozen: line.frozen,
         levers: levers
           .list()

@@ -7,6 +7,7 @@ export type {
   UnansweredNode,
   View,
   ViewedCalls,
+  ViewedHolds,
   ViewedLever,
   ViewedNode,
   ViewedOptions,
@@ -79,6 +80,8 @@ export const FINDING_CODES = [
    * It is only `info` if there were only gaps of unknown size, as after the kill of a sender.
    */
   'pubsub-losses',
+  /** Severity: warning. A hold is still open 5 s after its signal aborted, so the next holder waits. */
+  'hold-overdue',
   /** Severity: warning. The lookups of a node are frozen. */
   'node-frozen',
   /** Severity: warning. A tick of a node was at least 1 s late, within its last 64 ticks. */

@@ -12,6 +12,8 @@ import type { PastLookup, WhyOptions } from './types.ts'
 const WHY_FIELDS = [...LOOKUP_FIELDS, 'at']
 const MAX_BEFORE = 10
 const MAX_CHANGES = 1_000
+const WITHOUT_HOLDS =
+  'This follows the hash: if the key was held, it went to its holder, which the journal does not record'
 
 /** See `Registry.why`. */
 export function explainPast(
@@ -64,12 +66,17 @@ function divide(journal: Journal, at: number): Moment {
   return { at, past: items.slice(0, end), later: items.slice(end) }
 }
 
-function summarize({ name, text }: Query, at: number, explanations: readonly Explanation[]): string {
+function summarize(
+  { name, text, key, isAgreed }: Query,
+  at: number,
+  explanations: readonly Explanation[],
+): string {
   const start = `At ${timeOf(at)}, lookups of ${name}${text === undefined ? '' : ` ${text}`} returned`
   const { length } = explanations
   if (length === 0) return `${start} nothing: this node saw no instance`
   const returned = explanations.filter((explanation) => explanation.returned).length
-  return `${start} ${returned} of ${length} instance${length === 1 ? '' : 's'}`
+  const count = `${start} ${returned} of ${length} instance${length === 1 ? '' : 's'}`
+  return isAgreed && key !== undefined ? `${count}. ${WITHOUT_HOLDS}` : count
 }
 
 const timeOf = (ms: number): string => new Date(ms).toISOString()
