@@ -54,14 +54,14 @@ const hocuspocus = new Hocuspocus<{ socket: WebSocket }>({
   },
 })
 
-const sockets = new WebSocketServer({ noServer: true })
 const { server } = await serve(registry, Documents, (_, response) => response.writeHead(426).end())
-server?.on('upgrade', (request, stream, head) =>
-  sockets.handleUpgrade(request, stream, head, (socket) => {
-    routes.set(socket, URL.parse(request.url ?? '', 'http://localhost')?.searchParams.get('doc'))
-    const client = hocuspocus.handleConnection(socket, new Request('http://localhost'), { socket })
-    socket.on('message', (data: Buffer) => client.handleMessage(data))
-    socket.on('close', () => client.handleClose()).on('error', console.error)
-  }),
-)
+const sockets = new WebSocketServer({ server })
+sockets.on('connection', (socket, { url = '' }) => {
+  routes.set(socket, URL.parse(url, 'http://localhost')?.searchParams.get('doc'))
+  const client = hocuspocus.handleConnection(socket, new Request('http://localhost'), { socket })
+  socket.on('message', (data: Buffer) => client.handleMessage(data))
+  socket.on('close', () => client.handleClose()).on('error', console.error)
+})
+// A stop also waits for the sockets that have no document.
+addAbortListener(registry.stopping, () => sockets.clients.forEach((socket) => socket.terminate()))
 console.log(`server ${process.pid} is ready`)

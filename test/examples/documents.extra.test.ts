@@ -28,6 +28,13 @@ function forTest(provider: HocuspocusProvider): HocuspocusProvider {
   return provider
 }
 
+/** Ends a server, which must not need all of `graceMs`. */
+async function stop({ run }: { run: Run }): Promise<void> {
+  run.signal('SIGTERM')
+  expect(await run.end()).toMatchObject({ signal: 'SIGTERM' })
+  expect(run.lines.filter((line) => line.includes('graceMs'))).toEqual([])
+}
+
 async function setUp() {
   const { file, database } = temporaryDatabase()
   const proxy = new Run('documents/proxy.ts', ['0'], { ROLLCALL_CLUSTER: CLUSTER })
@@ -100,8 +107,7 @@ onUnix('signals')('no edit is lost in a scale-up, a rolling restart and a kill',
   for (const old of servers.splice(0)) {
     servers.push(await start('1.0.1'))
     const stopMs = startStopwatch()
-    old.run.signal('SIGTERM')
-    expect(await old.run.end()).toMatchObject({ signal: 'SIGTERM' })
+    await stop(old)
     stopsMs.push(Math.round(stopMs()))
     await allWork()
   }
@@ -128,8 +134,7 @@ onUnix('signals')('no edit is lost in a scale-up, a rolling restart and a kill',
   // The clients stay, so only the stop makes the servers save the last edits.
   clearInterval(typing)
   await allWork()
-  for (const { run } of servers) if (run !== victim.run) run.signal('SIGTERM')
-  await Promise.all(servers.map(({ run }) => run.end()))
+  await Promise.all(servers.filter((server) => server !== victim).map(stop))
   for (const { name, written } of documents) expect(stored(name)).toEqual(written.sort())
 
   // The saves of two servers never alternate, and each server has read the last save of the one before it.
@@ -166,7 +171,7 @@ onUnix('signals')('the next server has an edit whose client does not come back',
 
 onUnix('signals')('a client opens only the document in its URL, and only at its holder', async () => {
   const { url, registry, start, stored } = await setUp()
-  await Promise.all([start(), start()])
+  const servers = await Promise.all([start(), start()])
   await waitFor(() => expect(registry.lookupAll('Documents')).toHaveLength(2))
 
   const mistaken = forTest(new HocuspocusProvider({ url: `${url}?doc=notes`, name: 'readme' }))
@@ -184,6 +189,9 @@ onUnix('signals')('a client opens only the document in its URL, and only at its 
 
   await new Run('documents/edit.ts', [url, 'readme', 'right']).end()
   await waitFor(() => expect(stored('readme')).toEqual(['right']))
+  // The first client still has its socket.
+  misrouted.forEach(destroy)
+  await Promise.all(servers.map(stop))
 })
 
 onUnix('signals')(
