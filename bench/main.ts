@@ -16,7 +16,7 @@ import { record } from './record/record.ts'
  * - `peers`, `presence` and `fleet` compare rollcall with other systems. They skip what is not installed, and say how to
  *   get it. For Phoenix.Tracker they need Elixir, and in `ROLLCALL_PHOENIX_EBIN` a folder with the compiled modules of
  *   `phoenix_pubsub`.
- * - `messages` compares with Redis and NATS, from the Debian packages `redis-server` and `nats-server`.
+ * - `messages` compares with Redis and NATS, and `holds` with Redis, from the Debian packages `redis-server` and `nats-server`.
  */
 const BENCHES = [
   'memory',
@@ -32,6 +32,7 @@ const BENCHES = [
   'presence',
   'fleet',
   'messages',
+  'holds',
   'start',
 ]
 
