@@ -80,11 +80,11 @@ export const FINDING_CODES = [
    * It is only `info` if there were only gaps of unknown size, as after the kill of a sender.
    */
   'pubsub-losses',
-  /** Severity: warning. A hold is still open 5 s after its signal aborted, so the next holder waits. */
+  /** Severity: warning. A hold is still open 5 s after its signal aborted. */
   'hold-overdue',
   /** Severity: warning. The lookups of a node are frozen. */
   'node-frozen',
-  /** Severity: warning. A tick of a node was at least 1 s late, within its last 64 ticks. */
+  /** Severity: warning. One of a node's last 64 ticks was at least 1 s late. */
   'node-blocked',
   /** Severity: warning. A node goes down so often that others avoid it. */
   'node-flapping',
@@ -96,7 +96,7 @@ export const FINDING_CODES = [
    * rollcall only reports the offset, and never uses it.
    */
   'clock-offset',
-  /** Severity: info. The nodes run different versions of rollcall. */
+  /** Severity: info. Nodes run different versions of rollcall. */
   'library-versions',
 ] as const
 
