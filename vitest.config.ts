@@ -23,7 +23,7 @@ const EXTRA = ['test/**/*.extra.test.ts']
 /** Tests that measure the heap, so they cannot share a process with others. */
 const HEAP = ['test/**/*.heap.test.ts']
 /** Simulations in which some nodes run the last release. They start git to get it, and then keep a core busy. */
-const MIXED = ['test/released/{promises,fleets}.extra.test.ts']
+const MIXED = ['test/released/{promises,fleets,holds}.extra.test.ts']
 /** Folders of tests that build networks out of network namespaces. They need root. */
 const HOSTS = ['test/hosts/**/*.test.ts']
 /** Folders of tests that look at the status page with a browser. */

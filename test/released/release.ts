@@ -10,6 +10,7 @@ import { lacksHistory, LAST_RELEASE, releasedProject } from './project.ts'
 // - `cluster.extra.test.ts`: released and present nodes see each other's services, a kill, a drain and a lever.
 // - `upgrade.extra.test.ts`: a rolling upgrade under calls takes no living node down, and loses no call.
 // - `promises.extra.test.ts`: the promises of the protocol hold in a simulated cluster of both versions.
+// - `holds.extra.test.ts`: the promises of `hold` are kept in such a cluster.
 // - `secret-file.extra.test.ts`: released and present agents with the same secret file form one cluster, and rotate its secret.
 // - `socket-io.extra.test.ts`: released and present adapters of Socket.IO share their events and requests.
 // - `other-copy.extra.test.ts`: a registry of another version is refused.

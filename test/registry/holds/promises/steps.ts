@@ -1,0 +1,227 @@
+import type { LeverSpec } from '../../../../src/index.ts'
+import type { SeededRandom } from '../../../../src/testing/index.ts'
+import type { Checker } from './checker.ts'
+import { VERSIONS, WEIGHTS, type Programs } from './programs.ts'
+import { addressOf, type Instance, type Process, type World } from './world.ts'
+
+const reason = 'a test'
+
+/** What can happen to the world. A step that finds no fitting process does nothing. */
+export class Steps {
+  readonly #world: World
+  readonly #checker: Checker
+  readonly #programs: Programs
+  readonly #random: SeededRandom
+  #linksBusyUntil = -1
+  /** When the last lever ends. */
+  leversEndAt = 0
+
+  constructor(world: World, checker: Checker, programs: Programs) {
+    this.#world = world
+    this.#checker = checker
+    this.#programs = programs
+    this.#random = world.net.random.fork('steps')
+  }
+
+  /** A step that is listed twice is twice as likely. */
+  async any(): Promise<void> {
+    const gentle = [
+      ...([
+        'scaleUp',
+        'scaleUp',
+        'roll',
+        'offer',
+        'offer',
+        'offer',
+        'weigh',
+        'weigh',
+        'flap',
+        'flap',
+      ] as const),
+      ...(['drain', 'stop', 'kill', 'restart', 'ban', 'shift', 'blind'] as const),
+    ]
+    const rough = ['pause', 'pause', 'split', 'split', 'lag', 'lag'] as const
+    await this[this.#random.pick(this.#world.story.isGentle ? gentle : [...gentle, ...rough])]()
+  }
+
+  /** Three of four processes have an instance. The others only call. */
+  async start(host: number, oldId?: string): Promise<void> {
+    const isEarlier = this.#world.story.createEarlier !== undefined && host > 0 && this.#random.chance(0.35)
+    const process = await this.#world.start(host, isEarlier, oldId)
+    if (host < 2 || this.#random.chance(0.75)) this.#programs.offer(process)
+  }
+
+  async scaleUp(): Promise<void> {
+    const free = this.#hosts.filter((host) => !this.#world.alive.some((each) => each.host === host))
+    for (const host of free.slice(0, this.#random.pick([1, 1, 3]))) await this.start(host)
+  }
+
+  async roll(): Promise<void> {
+    this.stop()
+    await this.scaleUp()
+  }
+
+  offer(): void {
+    const hasRoom = ({ instances }: Process) =>
+      instances.filter(({ state }) => state !== 'stopped').length < 3
+    const process = this.#pick(this.#world.awake.filter(hasRoom))
+    if (process !== undefined) this.#programs.offer(process)
+  }
+
+  weigh(): void {
+    const weight = this.#random.pick(WEIGHTS)
+    this.#instance(`gets the weight ${weight}`)?.handle!.update({ weight })
+  }
+
+  flap(): void {
+    const instance = this.#instance('is unready')
+    if (instance === undefined) return
+    this.#world.fail(instance, 'unready')
+    instance.handle!.setState('unready')
+    const recover = () => {
+      if (instance.state !== 'unready') return
+      this.#world.note(`instance ${instance.number} is ready`)
+      instance.state = 'ready'
+      instance.handle!.clearState()
+    }
+    instance.process.clock.setTimer(recover, this.#random.pick([0, 3, 100, 1_000, 4_000]))
+  }
+
+  drain(instance = this.#instance('ends')): void {
+    if (instance === undefined) return
+    this.#world.fail(instance, 'stopped')
+    if (this.#random.chance(0.7)) void instance.handle!.drain()
+    else instance.handle!.unregister()
+  }
+
+  stop(process = this.#pick(this.#world.awake.filter(({ host }) => host > 0))): void {
+    if (process === undefined) return
+    const { registry, instances, name } = process
+    const closes = this.#random.chance(0.5)
+    this.#world.note(`${name} ${closes ? 'closes' : 'shuts down'}`)
+    process.state = 'stopping'
+    for (const instance of instances) this.#world.fail(instance, 'stopped')
+    void (closes ? registry.close() : registry.shutdown()).then(() => {
+      const holds = [...this.#world.open].filter((grant) => grant.process === process)
+      this.#checker.expect(holds.length === 0, `H3: the stop of ${name} has not waited for its holds`)
+      this.#world.kill(process)
+    })
+  }
+
+  kill(process = this.#pick(this.#world.alive.filter(({ host }) => host > 0))): Process | undefined {
+    if (process !== undefined) this.#world.kill(process)
+    return process
+  }
+
+  async restart(): Promise<void> {
+    const process = this.kill()
+    if (process !== undefined) await this.start(process.host, process.id)
+  }
+
+  ban(): void {
+    const target = this.#instance('is put out of service')
+    if (target === undefined) return
+    const { id } = target.process
+    const isWhole = this.#random.chance(0.5)
+    const terms = isWhole ? { node: id } : { instance: target.handle!.instance.id }
+    const covers = (each: Instance) => (isWhole ? each.process.id === id : each === target)
+    const { bans, now, processes } = this.#world
+    this.#pull({ kind: 'out-of-service', ...terms }, processes[0], (until) =>
+      bans.push({ covers, from: now, until }),
+    )
+  }
+
+  shift(): void {
+    const [version, percent] = [this.#random.pick(VERSIONS), this.#random.pick([0, 30, 100])]
+    this.#pull({ kind: 'shift', service: 'Docs', version, percent })
+  }
+
+  /** A freeze, or a lever for one node. */
+  blind(): void {
+    const process = this.#pick(this.#world.awake)
+    if (process === undefined) return
+    const node = this.#random.pick(this.#world.alive).id
+    const terms = this.#random.pick([
+      { kind: 'freeze' },
+      { kind: 'out-of-service', node },
+      { kind: 'shift', service: 'Docs', version: '1.0.0', percent: 100 },
+    ])
+    this.#pull({ ...terms, scope: 'node' }, process, (until) => {
+      process.blindUntil = Math.max(process.blindUntil, until + this.#world.newsMs)
+    })
+  }
+
+  pause(): void {
+    const world = this.#world
+    const process = this.#pick(world.awake)
+    if (process === undefined) return
+    const share = this.#random.pick([0.02, 0.1, 0.4, 0.7, 1.2, 3])
+    const ms = share * world.times.downPeriodMs
+    world.note(`${process.name} pauses for ${ms} ms`)
+    process.clock.stall(ms)
+    const parts = (one: number, other: number) => share > 0.1 && [one, other].includes(process.host)
+    world.troubles.push({ until: world.now + ms, parts })
+  }
+
+  split(kind = this.#random.pick(['both ways', 'both ways', 'inwards', 'outwards', 'one link'])): void {
+    const world = this.#world
+    const { net, now, times } = world
+    if (now <= this.#linksBusyUntil) return
+    const hosts = world.alive.map(({ host }) => ({ host, rank: this.#random.next() }))
+    const shuffled = hosts.sort((a, b) => a.rank - b.rank).map(({ host }) => host)
+    const count =
+      kind === 'one link' ? 1 : this.#random.pick([1, Math.ceil(hosts.length / 3), hosts.length >> 1])
+    const side = shuffled.slice(0, count)
+    const rest =
+      kind === 'one link' ? shuffled.slice(1, 2) : this.#hosts.filter((host) => !side.includes(host))
+    const until = now + this.#random.pick([0.05, 0.4, 0.7, 1.5, 3]) * times.downPeriodMs
+    world.note(`the hosts ${side.join()} are cut from ${rest.join()}, ${kind}, until ${until}`)
+    if (kind !== 'outwards') net.oneWay(rest.map(addressOf), side.map(addressOf))
+    if (kind !== 'inwards') net.oneWay(side.map(addressOf), rest.map(addressOf))
+    if (kind === 'both ways' || kind === 'inwards') this.#checker.split({ deaf: side, from: now, until })
+    net.clock.setTimer(() => net.heal(), until - now)
+    this.#linksBusyUntil = until
+    world.troubles.push({ until, parts: (one, other) => side.includes(one) !== side.includes(other) })
+  }
+
+  /** The messages of one host are slow, so it hears all news late. */
+  lag(): void {
+    const { net, now, troubles, times } = this.#world
+    const { host } = this.#random.pick(this.#world.alive)
+    const [maxMs, forMs] = [this.#random.pick([100, 400, 1_000]), this.#random.pick([1_000, 5_000])]
+    const others = this.#hosts.filter((each) => each !== host).map(addressOf)
+    this.#world.note(`the messages of host ${host} take up to ${maxMs} ms, for ${forMs} ms`)
+    net.setFaults(addressOf(host), others, { delayMs: [maxMs / 2, maxMs] })
+    net.clock.setTimer(() => net.setFaults(addressOf(host), others, {}), forMs)
+    const parts = (one: number, other: number) =>
+      maxMs > times.downPeriodMs / 10 && [one, other].includes(host)
+    troubles.push({ until: now + forMs, parts })
+  }
+
+  /** A few more than the size, for rollouts. */
+  get #hosts(): number[] {
+    return Array.from({ length: this.#world.story.size + 2 }, (_, host) => host)
+  }
+
+  #pick<T>(choices: readonly T[]): T | undefined {
+    return choices.length === 0 ? undefined : this.#random.pick(choices)
+  }
+
+  #instance(what: string): Instance | undefined {
+    const all = this.#world.awake.flatMap(({ instances }) => instances)
+    const instance = this.#pick(all.filter(({ state, handle }) => state === 'ready' && handle !== undefined))
+    if (instance !== undefined)
+      this.#world.note(`instance ${instance.number} of ${instance.process.name} ${what}`)
+    return instance
+  }
+
+  /** @param record - is called first, because a lever acts on its own node at once */
+  #pull(terms: object, process = this.#world.processes[0]!, record?: (until: number) => void): void {
+    if (!this.#world.awake.includes(process)) return
+    const forMs = this.#random.pick([1_000, 3_000, 3 * this.#world.newsMs])
+    this.#world.note(`${process.name} pulls ${JSON.stringify(terms)} for ${forMs} ms`)
+    record?.(this.#world.now + forMs)
+    process.registry.levers.pull({ ...terms, reason, forMs } as LeverSpec)
+    this.leversEndAt = Math.max(this.leversEndAt, this.#world.now + forMs)
+  }
+}
