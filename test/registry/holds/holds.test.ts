@@ -65,6 +65,27 @@ describe('one holder', () => {
     }),
   )
 
+  test('a newcomer that has missed the news of another one takes none of its keys', () =>
+    withFleet(1, async ({ net, nodes: [a], join }) => {
+      const [d, e] = [await join('d'), await join('e')]
+      await net.run(10_000)
+      net.setFaults(d, e, { delayMs: [1_000, 1_000] })
+      // Only the message that `a` passes on for `d` is lost.
+      net.setFaults(a, e, { gossipLoss: 1 })
+      net.tap(({ kind, from, to }) => {
+        if (kind === 'gossip' && from === a.address && to === e.address) net.setFaults(a, e, {})
+      })
+      const requests: Asked[] = []
+      for (const node of [d, e]) {
+        node.registry.register({ ...DOCS, weight: 1e6 })
+        requests.push(...KEYS.map((key) => ask(node, key, { wait: true })))
+        await net.run(10)
+      }
+      await net.run(10_000)
+      const held = heldOf(requests).map(({ key }) => key)
+      expect(held.sort()).toEqual(KEYS.toSorted())
+    }))
+
   test('a signal ends a wait, and the next request gets the key', () =>
     withFleet(1, async ({ net, nodes: [a] }) => {
       const controller = new AbortController()

@@ -1,5 +1,5 @@
 import type { Hold } from '../../../../src/index.ts'
-import { seeEachOther, type Grant, type Instance, type Process, type World } from './world.ts'
+import { isOffered, seeEachOther, type Grant, type Instance, type Process, type World } from './world.ts'
 
 /** Each instance waits for these keys all the time, and keeps them until it must end. */
 export const JOBS = Array.from({ length: 8 }, (_, at) => `job ${at}`)
@@ -127,7 +127,9 @@ export class Checker {
     for (const key of JOBS) {
       const holders = [...world.open].filter(({ hold }) => hold.key === key)
       const route = world.routeOf(this.observers[0] ?? world.awake[0]!, key)
-      const expected = route === undefined || route.process.isEarlier ? 0 : 1
+      // A program asks for its jobs when `serve` has resolved, which it does not while all other nodes are silent.
+      const isWanted = route?.process.isEarlier === false && route.process.instances.some(isOffered)
+      const expected = isWanted ? 1 : 0
       this.expect(holders.length === expected, `after a calm time, ${key} has ${holders.length} holders`)
     }
   }

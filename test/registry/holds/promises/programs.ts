@@ -2,7 +2,7 @@ import type { HoldOptions } from '../../../../src/index.ts'
 import { serve } from '../../../../src/service/index.ts'
 import type { SeededRandom } from '../../../../src/testing/index.ts'
 import { JOBS, type Checker } from './checker.ts'
-import type { Grant, Instance, Process, World } from './world.ts'
+import { isOffered, type Grant, type Instance, type Process, type World } from './world.ts'
 
 export const VERSIONS = ['1.0.0', '1.1.0', '2.0.0']
 export const WEIGHTS = [0, 1, 10, 100, 100, 100, 1_000]
@@ -73,7 +73,9 @@ export class Programs {
       const hold = await process.registry.hold('Docs', key, options)
       if (process.state === 'dead') return undefined
       if (hold === undefined) {
-        const hasEnded = process.instances.every(({ state, handle }) => state === 'stopped' || !handle)
+        // An instance may have started between the answer and this callback.
+        const earlier = process.instances.filter(({ startedAt }) => startedAt < this.#world.now)
+        const hasEnded = earlier.every(({ state }) => state === 'stopped')
         this.#checker.expect(options.wait === true && hasEnded, `the wait of ${process.name} for ${key} ends`)
         return undefined
       }
@@ -111,7 +113,8 @@ export class Programs {
     const loop = `${process.name} ${key}`
     if (this.#loops.has(loop)) return
     this.#loops.add(loop)
-    while (await this.ask(process, key, { wait: true }, this.#drawSaveMs()));
+    do await this.ask(process, key, { wait: true }, this.#drawSaveMs())
+    while (this.#checker.broken.length === 0 && process.instances.some(isOffered))
     this.#loops.delete(loop)
   }
 

@@ -38,9 +38,9 @@ export class Steps {
         'flap',
         'flap',
       ] as const),
-      ...(['drain', 'stop', 'kill', 'restart', 'ban', 'shift', 'blind'] as const),
+      ...(['drain', 'stop', 'kill', 'restart', 'ban', 'shift', 'blind', 'relaunch'] as const),
     ]
-    const rough = ['pause', 'pause', 'split', 'split', 'lag', 'lag'] as const
+    const rough = ['pause', 'pause', 'split', 'split', 'lag', 'lag', 'race', 'race', 'race'] as const
     await this[this.#random.pick(this.#world.story.isGentle ? gentle : [...gentle, ...rough])]()
   }
 
@@ -68,6 +68,35 @@ export class Steps {
     if (process !== undefined) this.#programs.offer(process)
   }
 
+  /** All instances end, and new ones start in one moment. So nobody can tell the new ones of each other. */
+  async relaunch(): Promise<void> {
+    const world = this.#world
+    for (const { instances } of world.awake)
+      for (const each of instances)
+        if (each.state !== 'stopped' && each.handle !== undefined) this.drain(each)
+    await world.net.run(this.#random.pick([0, 500, 3_000]))
+    this.#programs.rush()
+    for (const process of world.awake) if (this.#random.chance(0.6)) this.#programs.offer(process)
+  }
+
+  /** Two nodes start instances in one moment, and one of them may miss the news of the other. Any node may die meanwhile. */
+  async race(): Promise<void> {
+    const { net, now, troubles, awake } = this.#world
+    const one = this.#pick(awake)
+    const other = this.#pick(awake.filter((each) => each !== one))
+    if (one === undefined || other === undefined) return
+    const [from, all] = [addressOf(one.host), this.#hosts.map(addressOf)]
+    this.#world.note(`for 2 s, ${one.name} loses gossip, and its link to ${other.name} is slow`)
+    net.setFaults(from, all, { gossipLoss: 0.5 })
+    net.setFaults(from, addressOf(other.host), { delayMs: [500, 1_000] })
+    net.clock.setTimer(() => net.setFaults(from, all, {}), 2_000)
+    troubles.push({ until: now + 2_000, parts: (...hosts) => hosts.includes(one.host) })
+    this.#programs.rush()
+    for (const process of [one, other]) this.#programs.offer(process)
+    await net.run(this.#random.pick([0, 10, 250]))
+    if (this.#random.chance(0.3)) this.kill()
+  }
+
   weigh(): void {
     const weight = this.#random.pick(WEIGHTS)
     this.#instance(`gets the weight ${weight}`)?.handle!.update({ weight })
@@ -87,8 +116,9 @@ export class Steps {
     instance.process.clock.setTimer(recover, this.#random.pick([0, 3, 100, 1_000, 4_000]))
   }
 
-  drain(instance = this.#instance('ends')): void {
+  drain(instance = this.#instance('is chosen')): void {
     if (instance === undefined) return
+    this.#world.note(`instance ${instance.number} stops`)
     this.#world.fail(instance, 'stopped')
     if (this.#random.chance(0.7)) void instance.handle!.drain()
     else instance.handle!.unregister()

@@ -184,3 +184,6 @@ const sees = ({ registry }: Process, other: Process): boolean =>
     )
 
 export const seeEachOther = (one: Process, other: Process): boolean => sees(one, other) && sees(other, one)
+
+export const isOffered = ({ state, handle }: Instance): boolean =>
+  state !== 'stopped' && handle?.active === true
