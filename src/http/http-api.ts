@@ -130,7 +130,7 @@ export class HttpApi {
     if (!isUnconditional) this.#checkClient(request)
     if (match === undefined) throw notFound()
     if (route === undefined) throw methodNotAllowed(match.target)
-    this.#auth.check(route.access, request)
+    this.#auth.check(route, request)
     if ((this.#closed || this.#registry.closed) && !isUnconditional) {
       throw new RollcallError('ROLLCALL_CLOSED')
     }

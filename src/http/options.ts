@@ -83,8 +83,8 @@ export interface HttpServerOptions extends HttpOptions {
   /**
    * Address to listen on. Default `127.0.0.1`. Beyond loopback, the API needs `readToken` or `allowAnyone`.
    *
-   * On loopback and without `readToken`, every program of this machine may read. That includes a proxy or a tunnel, so set
-   * `readToken` before you point one at this port.
+   * On loopback and without `readToken`, every program of this machine may read. A request that a proxy has marked as forwarded
+   * gets 403. Tunnels and some proxies mark nothing, so set `readToken` before you point one at this port.
    */
   readonly host?: string | undefined
   /** Port to listen on, or 0 for any free port. Default 7780. */
@@ -126,6 +126,8 @@ export interface ResolvedHttpOptions {
   readonly readToken: string | undefined
   readonly adminToken: string | undefined
   readonly allowAnyone: boolean
+  /** The API has a server of its own. Without `readToken` and `allowAnyone`, that listens only on loopback, and reads need no token. */
+  readonly isLocal: boolean
   readonly page: boolean
   /** Empty: there is no such path. */
   readonly metrics: readonly MetricsSource[]
@@ -197,6 +199,7 @@ export function resolveHttpOptions(options: HttpOptions): ResolvedHttpOptions {
     readToken,
     adminToken,
     allowAnyone,
+    isLocal: false,
     page,
     metrics: sources,
     // A website that reaches the API through DNS rebinding has no token.
@@ -245,8 +248,7 @@ export function resolveServerOptions(options: HttpServerOptions): {
   if (resolved.readToken === undefined && !resolved.allowAnyone) checkIsLocal(host, options.hosts)
   return {
     listen: { host, port, maxConnections, maxConnectionsPerAddress },
-    // The server has passed the check above, so it has a `readToken`, or else all who reach it may read.
-    apiOptions: { ...resolved, allowAnyone: true, hosts: [...resolved.hosts, host.toLowerCase()] },
+    apiOptions: { ...resolved, isLocal: true, hosts: [...resolved.hosts, host.toLowerCase()] },
   }
 }
 

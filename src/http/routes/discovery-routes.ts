@@ -56,6 +56,7 @@ export function discoveryRoutes(registry: Registry): Routes {
     '/v3/discovery:endpoints': {
       POST: {
         access: 'read',
+        isForEnvoy: true,
         longBodyBytes: ENVOY_BODY_BYTES,
         handle: async ({ body, request }) => ifJoined(answerEnvoy(registry, request, await body())),
       },

@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Access } from '../requests/auth.ts'
+import type { Guard } from '../requests/auth.ts'
 import type { QueryString } from '../requests/query-string.ts'
 import type { HttpResponse } from '../responses/response.ts'
 
@@ -14,8 +14,7 @@ interface RouteRequest {
 }
 
 /** Handler of one method at one path. */
-export interface Route {
-  readonly access: Access
+export interface Route extends Guard {
   /** Names of the accepted query parameters. Default: none. */
   readonly queryParameters?: readonly string[]
   /** A body may have so many bytes, unless the user has set `maxBodyBytes` below its default. */

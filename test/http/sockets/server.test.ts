@@ -6,6 +6,7 @@ import { serveHttp } from '../../../src/http/index.ts'
 import type { HttpServerOptions } from '../../../src/http/index.ts'
 import { bundled } from '../../support/bundled.ts'
 import { CountedClock } from '../../support/counted-clock.ts'
+import { mockInterfaces } from '../../support/interfaces.ts'
 import { SseClient } from '../sse-client.ts'
 import { BODY, GET, nextRequest, RawConnection, PUT } from './raw-connection.ts'
 import { useServer } from './server-fixture.ts'
@@ -173,6 +174,47 @@ describe('the Host header', () => {
     expect(await statusOf(port, 'ours.example')).toBe(200)
     expect(await statusOf(port, 'localhost')).toBe(200)
     expect(await statusOf(port, 'any.example')).toBe(403)
+  })
+})
+
+describe('a read without a token on loopback', () => {
+  test.each([
+    { 'x-forwarded-for': '203.0.113.9' },
+    { 'x-forwarded-for': '127.0.0.1, 203.0.113.9' },
+    { 'x-forwarded-for': '203.0.113.9:4711,127.0.0.1' },
+    { 'x-forwarded-for': '127.0.0.1', forwarded: 'for=203.0.113.9' },
+    { 'x-real-ip': '203.0.113.9' },
+    { forwarded: 'proto=https;For="[2001:db8::9]:4711"' },
+    { forwarded: 'for=127.0.0.1;host=", for=203.0.113.9' },
+    { forwarded: 'for=unknown' },
+  ])('is refused with %j, unless it is a probe', async (headers) => {
+    const { url } = await fixture.serve()
+    const statusOf = async (path: string) => (await fetch(url + path, { headers, method: 'HEAD' })).status
+    expect([await statusOf('/v1/nodes'), await statusOf('/healthz')]).toEqual([403, 200])
+  })
+
+  test.each([
+    [{ allowAnyone: true }, { 'x-forwarded-for': '203.0.113.9' }],
+    [{}, { 'x-forwarded-for': '127.0.0.1, ::1' }],
+    [{}, { forwarded: 'for="[::1]:4711";host="shop.example";by=203.0.113.9, for=127.0.0.1:80' }],
+  ])('is answered with the options %j and %j', async (options, headers) => {
+    const { url } = await fixture.serve(options)
+    expect((await fetch(`${url}/v1/nodes`, { headers, method: 'HEAD' })).status).toBe(200)
+  })
+
+  test('may name another address of this machine only in the feed for Envoy', async () => {
+    const { url } = await fixture.serve()
+    mockInterfaces()('198.51.100.5', '2001:db8::5')
+    const statusFor = async (client: string) => {
+      const headers = { 'x-forwarded-for': client, 'content-type': 'application/json' }
+      const body = JSON.stringify({ resource_names: ['S'] })
+      return (await fetch(`${url}/v3/discovery:endpoints`, { method: 'POST', headers, body })).status
+    }
+    for (const own of ['198.51.100.5', '::ffff:198.51.100.5', '2001:DB8::5'])
+      expect(await statusFor(own)).toBe(200)
+    expect(await statusFor('198.51.100.6, 198.51.100.5')).toBe(403)
+    const headers = { 'x-forwarded-for': '198.51.100.5' }
+    expect((await fetch(`${url}/v1/nodes`, { headers })).status).toBe(403)
   })
 })
 

@@ -1,6 +1,6 @@
 import { BoundedMap } from '../../../base/bounded-map.ts'
 import type { Clock } from '../../../base/time/clock.ts'
-import { isReady, type ServiceEntry } from '../../definition/instance.ts'
+import { isAddedByLever, isReady, type ServiceEntry } from '../../definition/instance.ts'
 import type { ServiceChange } from '../../state/service-changes.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'
 import type { UnavailableService } from './types.ts'
@@ -30,9 +30,6 @@ interface Addition {
   /** Whether a node has registered the service too, before or meanwhile. */
   wasRegistered: boolean
 }
-
-const isAdded = ({ levers }: ServiceEntry): boolean =>
-  levers?.some(({ kind }) => kind === 'add-instance') === true
 
 /** Follows which services have no ready instance, and since when. A service that only levers made ends with them. */
 export class UnavailableServices implements Observer {
@@ -93,9 +90,9 @@ export class UnavailableServices implements Observer {
     const { key: name } = entry
     const addition = this.#additions.size > 0 ? this.#additions.get(name) : undefined
     if (addition === undefined) {
-      if (kind === 'up' && isAdded(entry))
+      if (kind === 'up' && isAddedByLever(entry))
         this.#additions.set(name, { count: 1, wasRegistered: this.#isRegistered(name) })
-    } else if (!isAdded(entry)) addition.wasRegistered = true
+    } else if (!isAddedByLever(entry)) addition.wasRegistered = true
     else if (kind === 'up') addition.count++
     else if (kind === 'down' && --addition.count === 0) {
       this.#additions.delete(name)
@@ -108,7 +105,7 @@ export class UnavailableServices implements Observer {
   #isRegistered(name: string): boolean {
     const outage = this.#outages.get(name)
     if (outage !== undefined && !isForgotten(outage, this.#clock.now())) return true
-    return this.#index.get(name)?.entries.some((entry) => !isAdded(entry)) === true
+    return this.#index.get(name)?.entries.some((entry) => !isAddedByLever(entry)) === true
   }
 
   #review(name: string): void {
