@@ -131,7 +131,7 @@ describe('the choice of the instance', () => {
     })
     expect(await textOf(fetch(web, '/', { requirement: '*', metadata: { region: 'eu' } }))).toBe('one')
     const plain = { name: 'Web', version: '1.0.0' }
-    expect(await textOf(fetch(plain, '/', { metadata: { region: 'eu' } }))).toBe('one')
+    expect(await textOf(fetch(plain, '/', { requirement: '1.0.0' }))).toBe('one')
     // @ts-expect-error The service has no such region.
     expect((await failureOf(fetch(web, '/', { metadata: { region: 'us' } }))).code).toBe(
       'ROLLCALL_CALL_NOINSTANCE',
