@@ -93,6 +93,8 @@ export class Line {
 
   /** For the event `diff`. */
   receive(diff: Diff): void {
+    // A node may write thousands of holds or presences a second, each in a diff of its own.
+    if (diff.node === this.#parts.tracker.id && !concernsLookups(diff)) return
     if (this.#isHeld) this.#held.add(diff)
     else this.#pass(diff)
   }
@@ -274,6 +276,12 @@ export class Line {
 }
 
 const isOfNode = ({ topic }: { readonly topic: string }): boolean => topic === NODE_TOPIC
+
+const isForLookups = (entry: { readonly topic: string }): boolean =>
+  entry.topic === SERVICE_TOPIC || isOfNode(entry)
+
+const concernsLookups = ({ joins, leaves, updates }: Diff): boolean =>
+  joins.some(isForLookups) || leaves.some(isForLookups) || updates.some(({ entry }) => isForLookups(entry))
 
 const NO_CHANGES = { leaves: [], updates: [], reason: undefined } as const
 const BY_LEVER = { by: 'lever', reason: undefined } as const

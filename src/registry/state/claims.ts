@@ -25,14 +25,17 @@ export const NO_CLAIMS: readonly Claim[] = []
 /** The tracker has the only copy of the claims, so a node that never holds a key has no work with them. */
 export const claimsIn =
   ({ tracker, has }: Pick<RegistryNode, 'tracker' | 'has'>): ClaimsOf =>
-  (service, key) =>
-    has(HOLD_TOPIC, key)
-      ? tracker
-          .getByKey(HOLD_TOPIC, key)
-          .flatMap((entry) => readClaim(entry) ?? [])
-          .filter((claim) => claim.service === service)
-          .sort((a, b) => a.since - b.since || (a.instance < b.instance ? -1 : 1))
-      : NO_CLAIMS
+  (service, key) => {
+    if (!has(HOLD_TOPIC, key)) return NO_CLAIMS
+    const claims: Claim[] = []
+    for (const entry of tracker.getByKey(HOLD_TOPIC, key)) {
+      const claim = readClaim(entry)
+      if (claim?.service === service) claims.push(claim)
+    }
+    return claims.length < 2
+      ? claims
+      : claims.sort((a, b) => a.since - b.since || (a.instance < b.instance ? -1 : 1))
+  }
 
 /** Undefined if the entry is not valid. */
 function readClaim({ node, incarnation, meta }: Entry<Json>): Claim | undefined {
