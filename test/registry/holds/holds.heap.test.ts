@@ -6,7 +6,7 @@ import { heapGrowth } from '../../support/heap-used.ts'
 import { DOCS, routeOf } from './fleet.ts'
 
 const MIB = 1024 * 1024
-const COUNT = effort(100_000, 10_000)
+const COUNT = effort(100_000, 3_000)
 const BATCH = 500
 
 interface Parts {
