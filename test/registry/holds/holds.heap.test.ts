@@ -5,7 +5,8 @@ import { effort } from '../../support/effort.ts'
 import { heapGrowth } from '../../support/heap-used.ts'
 import { DOCS, routeOf } from './fleet.ts'
 
-const MIB = 1024 * 1024
+/** Bytes: about 10 for each round, or 70 in a quick run. */
+const LIMIT = effort(1024 * 1024, 210_000)
 const COUNT = effort(100_000, 3_000)
 const BATCH = 500
 
@@ -96,6 +97,6 @@ test.each(Object.keys(PATHS))('%s leave nothing behind', (path) =>
     }
     // This fills the tables that have a limit.
     await repeat(1_500)
-    expect(await heapGrowth(MIB, () => repeat(COUNT))).toBeLessThan(MIB)
+    expect(await heapGrowth(LIMIT, () => repeat(COUNT))).toBeLessThan(LIMIT)
   }),
 )
