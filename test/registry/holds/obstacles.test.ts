@@ -1,0 +1,135 @@
+import { expect, test } from 'vitest'
+import { Monitor } from '../../../src/index.ts'
+import { cluster, simulate } from '../../../src/testing/index.ts'
+import { pull } from '../operations/levers/lever-cluster.ts'
+import { ask, DOCS, KEYS, keysOf, routeOf, take, TOLD_MS, withFleet } from './fleet.ts'
+
+const NOT_OWNER = 'ROLLCALL_NOT_OWNER'
+
+test('a node with a partial copy of another one takes no key, until there is room', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b] = await cluster(2, { net, each: (at) => (at === 0 ? { maxReplicaBytes: 1_000_000 } : {}) })
+    a.registry.register(DOCS)
+    b.registry.register(DOCS)
+    await net.run(TOLD_MS)
+    const [held, key] = keysOf(a)
+    const hold = await take(a, held)
+    const monitor = new Monitor()
+    for (let at = 0; at < 200; at++) b.tracker.track(monitor, 'ballast', String(at), String(at).padEnd(5_000))
+    await net.run(5 * TOLD_MS)
+    const [refused, waiting] = [ask(a, key), ask(a, key, { wait: true })]
+    await net.run(TOLD_MS)
+    expect(refused.error.message).toContain('maxReplicaBytes')
+    expect([waiting.state, hold.signal.aborted]).toEqual(['pending', false])
+    monitor.close()
+    await net.until('a takes the key', 120_000, () => waiting.state === 'held')
+  }))
+
+test('a node without room for its roster rejects, and takes keys when there is room', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a] = await cluster(1, { net, maxEntriesPerNode: 2 })
+    const monitor = new Monitor()
+    for (const key of ['x', 'y']) a.tracker.track(monitor, 'ballast', key, 0)
+    a.registry.register(DOCS)
+    const request = ask(a, 'k', { wait: true })
+    await net.run(TOLD_MS)
+    expect(request.state).toBe('ROLLCALL_LIMIT_EXCEEDED')
+    monitor.close()
+    await net.run(200)
+    expect((await take(a, 'k')).key).toBe('k')
+  }))
+
+test('an instance that authorize refuses gets no keys, and delays none', () =>
+  simulate({ seed: 1 }, async (net) => {
+    let isAllowed = false
+    const authorize = ({ name }: { name: string }) => name === 'a' || isAllowed
+    const [a, b] = await cluster(2, { net, each: (at) => (at === 0 ? { authorize } : {}) })
+    a.registry.register(DOCS)
+    b.registry.register(DOCS)
+    await net.run(TOLD_MS)
+    const [first, second] = keysOf(b)
+    const stranger = ask(b, first)
+    await take(a, first)
+    isAllowed = true
+    a.registry.reauthorize()
+    const late = ask(a, second)
+    await net.run(TOLD_MS)
+    expect([stranger.state, late.state]).toEqual([NOT_OWNER, NOT_OWNER])
+    expect((await take(b, second)).key).toBe(second)
+  }))
+
+test('an instance that a lever adds for the cluster takes its keys away, and one for a node does not', () =>
+  withFleet(1, async ({ net, nodes: [a] }) => {
+    const added = { kind: 'add-instance', service: 'Docs', version: '1.0.0', address: 'h:1' } as const
+    const heldKeys = async () => {
+      const requests = KEYS.map((key) => ask(a, key))
+      await net.run(TOLD_MS)
+      const held = requests.filter(({ state }) => state === 'held')
+      for (const { hold } of held) hold.release()
+      return held.map(({ key }) => key)
+    }
+    const local = pull(a, { ...added, scope: 'node' })
+    expect(await heldKeys()).toEqual(KEYS)
+    a.registry.levers.release(local)
+    pull(a, added)
+    expect(keysOf(a).length).toBeLessThan(50)
+    expect(await heldKeys()).toEqual(keysOf(a))
+  }))
+
+test.each([
+  ['cluster', false],
+  ['node', true],
+] as const)('under a lever limit-removal for the %s, an unready holder aborts: %s', (scope, aborts) =>
+  withFleet(1, async ({ nodes: [a], instanceOf }) => {
+    const hold = await take(a, 'k')
+    pull(a, { kind: 'limit-removal', service: 'Docs', maxShare: 0, windowMs: 60_000, scope })
+    instanceOf(a).setState('unready')
+    expect(hold.signal.aborted).toBe(aborts)
+  }),
+)
+
+test('a node that wakes from a pause takes no key that the other one has taken meanwhile', () =>
+  withFleet(2, async ({ net, nodes: [a, b] }) => {
+    const [key] = keysOf(b)
+    const requests: ReturnType<typeof ask>[] = []
+    b.clock.setTimer(() => requests.push(ask(b, key, { wait: true })), 0)
+    b.stall(60_000)
+    await net.run(40_000)
+    const hold = await take(a, key)
+    await net.run(40_000)
+    expect([requests[0].state, routeOf(b, key)]).toEqual(['pending', a.id])
+    hold.release()
+    await net.run(50)
+    expect(requests[0].state).toBe('held')
+  }))
+
+test('entries in the topics of holds that are not valid change nothing', () =>
+  withFleet(2, async ({ net, nodes: [a, b], join }) => {
+    const c = await join('c')
+    const [key] = keysOf(a)
+    for (const meta of [null, 7, {}, { service: 'Docs', ref: 1 }, { service: 'Docs', since: 1 }]) {
+      c.tracker.track(new Monitor(), '$hold', key, meta)
+      b.tracker.track(new Monitor(), '$roster', 'Docs', meta)
+    }
+    await net.run(TOLD_MS)
+    expect((await take(a, key)).signal.aborted).toBe(false)
+  }))
+
+test('hold works inside a listener, and a listener of the abort may release, ask again and close', () =>
+  withFleet(1, async ({ net, nodes: [a], instanceOf }) => {
+    const requests: ReturnType<typeof ask>[] = []
+    a.registry.once('service_changed', () => requests.push(ask(a, 'k'), ask(a, 'other')))
+    instanceOf(a).update({ metadata: { changed: true } })
+    await net.run(0)
+    const { hold } = requests[0]!
+    const other = requests[1]!
+    let closed: Promise<void> | undefined
+    hold.signal.addEventListener('abort', () => {
+      for (const each of [hold, other.hold]) each.release()
+      requests.push(ask(a, 'k', { wait: true }))
+      closed = a.registry.close()
+    })
+    instanceOf(a).setState('unready')
+    await net.settle(closed!, 1_000)
+    expect([requests[2].state, other.hold.signal.aborted]).toEqual(['ended', false])
+  }))
