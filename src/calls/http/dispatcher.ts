@@ -15,9 +15,10 @@ import { undici } from './undici-api.ts'
  * Creates an undici dispatcher that calls services. `http://billing.rollcall/invoices/7` goes to an instance of `Billing`.
  * Use it with `undici.request`, `fetch` or `setGlobalDispatcher`.
  *
- * Other URLs go to the global dispatcher of that moment, so they take the same proxy as with `fetch`. If the global one leads back to
- * this one, they go to the dispatcher that was global when this one was created. To add interceptors to the global one, use
- * `compose`. Any other wrapper, such as a `RetryAgent`, sees the first request to each origin twice, and must pass on all options.
+ * Other URLs go to the global dispatcher of that moment, so they take the same proxy as with `fetch`. If the global one is this one,
+ * also through `compose`, they go to the dispatcher that was global when this one was created, so keep that one open. The same holds
+ * for a wrapper that becomes global later, such as a `RetryAgent`, because it may contain this one. So set a wrapper around a proxy
+ * before you call this function.
  *
  * A failed call gives a `CallError`. A request of `fetch` is retried only if its body has at most 1 MiB. Throws as `registry.lookup` for invalid options.
  *

@@ -1,44 +1,93 @@
 import type { Dispatcher } from 'undici'
-import { BoundedMap } from '../../base/bounded-map.ts'
 import { keyOfAllVersions } from '../../base/copies.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { undici } from './undici-api.ts'
 
-/**
- * On a request that a dispatcher of rollcall has passed on, in any copy of the package. Its value lists those that have given it
- * to their earlier dispatcher. Interceptors and wrappers keep the property, because they pass the options on, or spread them.
- */
+/** On a request that a dispatcher of rollcall has passed on, in any copy of the package. Its value is a `Mark`. */
 const PASSED = keyOfAllVersions('passed-request')
 
-/** Origins that are remembered for one global dispatcher. */
-const MAX_ORIGINS = 1_024
+/** On an `OtherHosts` of any copy: its fallback. */
+const FALLBACK = keyOfAllVersions('fallback-dispatcher')
+
+/** The classes of undici that end a request: they open connections, or answer as a mock. */
+const AGENTS = ['Agent', 'ProxyAgent', 'EnvHttpProxyAgent', 'Socks5ProxyAgent', 'MockAgent'] as const
+
+const PROXY_VARIABLES = ['http_proxy', 'HTTP_PROXY', 'https_proxy', 'HTTPS_PROXY']
+
+interface Mark {
+  readonly by: object
+  readonly to: 'global' | 'fallback'
+}
+
+/** `compose` returns a proxy, which has the properties of its `ServiceDispatcher`. */
+const otherHostsOf = (dispatcher: Dispatcher): object | undefined =>
+  Reflect.get(dispatcher, 'otherHosts') as object | undefined
+
+/** Node has a copy of undici of its own, whose classes only their names tell. */
+const isAgent = (dispatcher: Dispatcher): boolean =>
+  AGENTS.some(
+    (name) =>
+      dispatcher instanceof undici()[name] ||
+      (dispatcher.constructor as { name: string } | undefined)?.name === name,
+  )
+
+/** Whether a new `Agent` can stand in for this one without skipping an interceptor or a proxy of the environment. */
+function isReplaceable({ constructor, dispatch }: Pick<Dispatcher, 'dispatch'>): boolean {
+  const isAgentItself = constructor === undici().Agent || constructor.name === 'Agent'
+  const isComposed = dispatch !== (constructor.prototype as Dispatcher).dispatch
+  return isAgentItself && !isComposed && !PROXY_VARIABLES.some((name) => process.env[name])
+}
 
 /**
  * Sends the requests of a dispatcher for hosts that are no service. They go to the global dispatcher of that moment, as those of
- * `fetch` do. If that one leads back here, they go to the one that was global when this object was created.
+ * `fetch` do, unless it may contain this one. Then they go to the fallback: the dispatcher that was global when this object was
+ * created, or the fallback of that one if it belongs to rollcall.
  */
 export class OtherHosts {
   readonly #earlier = undici().getGlobalDispatcher()
-  /** For a global wrapper, such as a `RetryAgent`: the origins whose requests it has sent back here. */
-  readonly #returned = new WeakMap<Dispatcher, BoundedMap<string, true>>()
+  #fallback: Dispatcher =
+    (Reflect.get(otherHostsOf(this.#earlier) ?? {}, FALLBACK) as Dispatcher | undefined) ?? this.#earlier
 
-  /** Throws `ROLLCALL_FETCH_UNSUPPORTED` if the earlier dispatcher leads back here too. */
+  constructor() {
+    Object.defineProperty(this, FALLBACK, { get: () => this.#fallback })
+  }
+
+  /** The request fails with `ROLLCALL_FETCH_UNSUPPORTED` if no way is left that is known to be right. */
   dispatch(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
-    const global = undici().getGlobalDispatcher()
-    const passed = Reflect.get(request, PASSED) as readonly object[] | undefined
-    const origin = String(request.origin)
-    // `compose` returns a proxy, which has the properties of its `ServiceDispatcher`.
-    const isOwn = Reflect.get(global, 'otherHosts') === this
-    if (passed === undefined && !isOwn && this.#returned.get(global)?.has(origin) !== true)
-      return global.dispatch({ ...request, [PASSED]: [] }, handler)
-    if (passed?.includes(this) === true)
-      throw new RollcallError(
-        'ROLLCALL_FETCH_UNSUPPORTED',
-        `The global dispatcher leads back to that of rollcall, so a request to ${origin} would never be sent. Call dispatcher() before setGlobalDispatcher()`,
+    const send = (target: Dispatcher, to: Mark['to']): boolean =>
+      target.dispatch({ ...request, [PASSED]: { by: this, to } satisfies Mark }, handler)
+    // A wrapper may call this method from a timer, where nobody would catch an exception.
+    const refuse = (problem: string): boolean => {
+      const message = `Cannot send a request to ${String(request.origin)}: ${problem}`
+      handler.onResponseError?.(null as never, new RollcallError('ROLLCALL_FETCH_UNSUPPORTED', message))
+      return true
+    }
+
+    const mark = Reflect.get(request, PASSED) as Mark | undefined
+    if (mark?.to === 'fallback')
+      return refuse(
+        'the previous global dispatcher is a wrapper around one of rollcall. Restore the original with setGlobalDispatcher() before you call dispatcher() again, or add interceptors with compose()',
       )
-    // Otherwise each request of `fetch` would pass that wrapper twice.
-    if (passed?.length === 0)
-      this.#returned.getOrInsertComputed(global, () => new BoundedMap(MAX_ORIGINS)).set(origin, true)
-    return this.#earlier.dispatch({ ...request, [PASSED]: [...(passed ?? []), this] }, handler)
+    if (mark?.by === this)
+      return refuse(
+        'the global dispatcher leads back to that of rollcall. Call dispatcher() first, and give setGlobalDispatcher() its result or a wrapper around it',
+      )
+    const global = undici().getGlobalDispatcher()
+    if (mark === undefined && this.#isOutside(global)) return send(global, 'global')
+
+    if (Reflect.get(this.#fallback, 'closed') === true || Reflect.get(this.#fallback, 'destroyed') === true) {
+      if (!isReplaceable(this.#fallback))
+        return refuse(
+          'the previous global dispatcher is closed, and a direct connection might skip a proxy. Keep it open, because dispatcher() uses it for other hosts',
+        )
+      this.#fallback = new (undici().Agent)()
+    }
+    return send(this.#fallback, 'fallback')
+  }
+
+  /** Whether this object is known to be no part of `global`. A wrapper, such as a `RetryAgent`, does not show what it contains. */
+  #isOutside(global: Dispatcher): boolean {
+    const otherHosts = otherHostsOf(global)
+    return otherHosts === undefined ? global === this.#earlier || isAgent(global) : otherHosts !== this
   }
 }

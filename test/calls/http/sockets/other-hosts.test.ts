@@ -1,4 +1,14 @@
-import { Agent, getGlobalDispatcher, RetryAgent, setGlobalDispatcher, type Dispatcher } from 'undici'
+import { setGlobalProxyFromEnv } from 'node:http'
+import {
+  Agent,
+  getGlobalDispatcher,
+  interceptors,
+  MockAgent,
+  ProxyAgent,
+  RetryAgent,
+  setGlobalDispatcher,
+  type Dispatcher,
+} from 'undici'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { dispatcher } from '../../../../src/calls/http/index.ts'
 import { addServer, localRegistry, says } from '../servers.ts'
@@ -28,7 +38,17 @@ async function setUp() {
     expect(await response.text()).toBe('ok')
     return passed.splice(0)
   }
-  return { registry, agent, noting, wayOf }
+  return { registry, agent, noting, wayOf, origin: `http://${handle.instance.address}` }
+}
+
+const refusal = (cure: string) => ({
+  cause: { code: 'ROLLCALL_FETCH_UNSUPPORTED', message: expect.stringContaining(cure) as string },
+})
+
+function setProxyVariable(value?: string) {
+  onTestFinished(() => void vi.unstubAllEnvs())
+  for (const name of ['http_proxy', 'HTTP_PROXY', 'https_proxy']) vi.stubEnv(name, undefined)
+  vi.stubEnv('HTTPS_PROXY', value)
 }
 
 test('another host gets the global dispatcher of that moment, which stays open', async () => {
@@ -51,15 +71,48 @@ test('as the global one, also through with and compose, it uses the earlier one'
   expect(await wayOf(services)).toEqual(['first'])
 })
 
-test('a global wrapper around it sees only the first request twice', async () => {
+test.each<[string, (inner: Dispatcher) => Dispatcher]>([
+  ['a RetryAgent', (inner) => new RetryAgent(inner)],
+  ['a RetryAgent that merges requests', (inner) => new RetryAgent(inner.compose(interceptors.deduplicate()))],
+  [
+    'a wrapper that drops options',
+    (inner) =>
+      ({
+        dispatch: ({ origin, path, method }, handler) => inner.dispatch({ origin, path, method }, handler),
+      }) as Dispatcher,
+  ],
+])('a request passes %s around it once', async (_, wrap) => {
   const { registry, noting, wayOf } = await setUp()
-  setGlobalDispatcher(new RetryAgent(dispatcher(registry)).compose(noting('wrapper')))
-  expect(await wayOf()).toEqual(['wrapper', 'wrapper', 'first'])
+  const services = dispatcher(registry)
+  setGlobalDispatcher(wrap(services.compose(noting('wrapper'))))
   expect(await wayOf()).toEqual(['wrapper', 'first'])
+  expect(await wayOf(services)).toEqual(['first'])
+})
+
+test('a wrapper that was global before it gets the request, also once it is replaced', async () => {
+  const { registry, agent, noting, wayOf } = await setUp()
+  setGlobalDispatcher(new RetryAgent(agent.compose(noting('wrapper'))))
+  const services = dispatcher(registry)
+  expect(await wayOf(services)).toEqual(['wrapper'])
+  setGlobalDispatcher(services)
+  expect(await wayOf()).toEqual(['wrapper'])
+})
+
+test('a mock, or a proxy of Node, that is set later gets the request', async () => {
+  const { registry, origin } = await setUp()
+  const init = { dispatcher: dispatcher(registry) } as never
+  const mock = new MockAgent()
+  mock.get(origin).intercept({ path: '/' }).reply(200, 'mock')
+  setGlobalDispatcher(mock)
+  expect(await (await fetch(origin, init)).text()).toBe('mock')
+
+  const { handle } = await addServer(registry, says('proxy'))
+  onTestFinished(setGlobalProxyFromEnv({ http_proxy: `http://${handle.instance.address}`, no_proxy: 'none' }))
+  expect(await (await fetch(origin, init)).text()).toBe('proxy')
 })
 
 test.each(['one copy', 'two copies'])(
-  'two dispatchers of %s that become global in turn form no loop',
+  'two dispatchers of %s that become global in turn leave the older interceptors out',
   async (copies) => {
     const { registry, noting, wayOf } = await setUp()
     if (copies === 'two copies') vi.resetModules()
@@ -69,8 +122,8 @@ test.each(['one copy', 'two copies'])(
     const newer = copy.dispatcher(registry)
     expect(await wayOf(newer)).toEqual(['older', 'first'])
     setGlobalDispatcher(newer.compose(noting('newer')))
-    expect(await wayOf()).toEqual(['newer', 'older', 'first'])
-    expect(await wayOf(older)).toEqual(['newer', 'older', 'first'])
+    expect(await wayOf()).toEqual(['newer', 'first'])
+    expect(await wayOf(older)).toEqual(['newer', 'first'])
   },
 )
 
@@ -79,5 +132,41 @@ test('fails with a code if the earlier one leads back to it too', async () => {
   const late: Pick<Dispatcher, 'dispatch'> = { dispatch: (...args) => services.dispatch(...args) }
   setGlobalDispatcher(late as Dispatcher)
   const services = dispatcher(registry)
-  await expect(wayOf()).rejects.toMatchObject({ cause: { code: 'ROLLCALL_FETCH_UNSUPPORTED' } })
+  await expect(wayOf()).rejects.toMatchObject(refusal('Call dispatcher() first'))
+})
+
+test('sends nothing through a replaced wrapper around an older one, and names the cure', async () => {
+  const { registry, noting, wayOf } = await setUp()
+  const original = getGlobalDispatcher()
+  const install = (name: string) =>
+    setGlobalDispatcher(new RetryAgent(dispatcher(registry).compose(noting(name))))
+  install('older')
+  install('newer')
+  await expect(wayOf()).rejects.toMatchObject(refusal('Restore the original'))
+  setGlobalDispatcher(original)
+  install('cured')
+  expect((await wayOf()).slice(2)).toEqual(['cured', 'first'])
+})
+
+test.each(['close', 'destroy'] as const)('other hosts work after %s of the replaced Agent', async (end) => {
+  const { registry, agent, wayOf } = await setUp()
+  setProxyVariable()
+  setGlobalDispatcher(agent)
+  setGlobalDispatcher(dispatcher(registry))
+  await agent[end]()
+  expect(await wayOf()).toEqual([])
+})
+
+test.each<[string, (origin: string) => Dispatcher, string?]>([
+  ['a ProxyAgent', (origin) => new ProxyAgent(origin)],
+  ['an Agent with interceptors', () => new Agent().compose(interceptors.retry())],
+  ['an Agent, and the environment names a proxy', () => new Agent(), 'http://127.0.0.1:1'],
+])('does not connect directly if the closed one is %s', async (_, create, variable) => {
+  const { registry, wayOf, origin } = await setUp()
+  setProxyVariable(variable)
+  const earlier = create(origin)
+  setGlobalDispatcher(earlier)
+  setGlobalDispatcher(dispatcher(registry))
+  await earlier.close()
+  await expect(wayOf()).rejects.toMatchObject(refusal('Keep it open'))
 })
