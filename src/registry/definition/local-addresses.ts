@@ -44,16 +44,11 @@ export function hasForeignAddress(own: readonly string[]): (theirs: readonly str
 
 /** The names that Docker, Podman, CNI plugins, LXC, Incus and libvirt give their bridges. */
 const BRIDGE_NAME = /^(?:docker|br-[\da-f]{12}$|podman|cni|nerdctl|lx[cd]br|incusbr|virbr)/
-/**
- * The networks that Docker hands out first on every host. They reveal a bridge with another name, and also the far end of one, such
- * as `eth1` in a task of Swarm. The last of them, 172.31.0.0/16, is left out, because it is also the default network of AWS.
- */
-const DOCKER_NETWORKS = /^172\.(?:1[7-9]|2\d|30)\./
 
 /**
  * Whether a node announces an IP address that this host lacks, and has none in common with it. Loopback and addresses on container
  * bridges are not in common, because many hosts have the same ones. Lookups hide instances because of this, so it is false in every
- * doubtful case, unlike `onOtherHosts`.
+ * doubtful case, unlike `onOtherHosts`. Only its name reveals a bridge: a real network may use the same range of addresses.
  *
  * @param own - the addresses that this node advertises
  */
@@ -67,6 +62,6 @@ export function isPlainlyOtherHost(theirs: readonly string[], own: readonly stri
   const advertised = hostsIn(own)
   const common = hosts.filter((host) => interfaceOf.has(host) || advertised.includes(host))
   const isOnBridge = (host: string): boolean =>
-    BRIDGE_NAME.test(interfaceOf.get(host) ?? '') || DOCKER_NETWORKS.test(host)
+    BRIDGE_NAME.test(interfaceOf.get(host) ?? '')
   return common.length < hosts.length && common.every(isOnBridge)
 }

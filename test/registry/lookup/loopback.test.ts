@@ -38,6 +38,7 @@ test.each([
   [['/dns4/web.test/tcp/7400'], false],
   [[], false],
 ])('a node with %j is plainly on another host: %s', (theirs, expected) => {
+  mockInterfaces()('docker0 172.17.0.1')
   expect(isPlainlyOtherHost(theirs, [HERE, BRIDGE])).toBe(expected)
 })
 
@@ -47,8 +48,11 @@ test.each([
   ['br-0123456789ab 192.168.16.1', true],
   ['podman0 10.88.0.1', true],
   ['virbr0 192.168.122.1', true],
-  ['shop 172.18.0.1', true],
-  ['eth1 172.30.0.3', true],
+  ['docker_gwbridge 172.18.0.1', true],
+  ['shop 172.18.0.1', false],
+  ['eth0 172.17.0.1', false],
+  ['eth0 172.20.0.5', false],
+  ['eth1 172.30.0.3', false],
   ['eth0 172.31.0.3', false],
   ['eth0 172.16.0.3', false],
   ['br0 192.168.1.7', false],
@@ -133,7 +137,7 @@ test('a container that starts here does not show the instances of another host w
   return withTwoHosts(async ({ registry, net }, owner) => {
     moveTo(owner, THERE, BRIDGE)
     await net.run(10_000)
-    setInterfaces('172.17.0.1')
+    setInterfaces('docker0 172.17.0.1')
     await net.run(10_000)
     expect(registry.lookup('Web').ok).toBe(false)
   })
