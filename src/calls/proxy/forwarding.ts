@@ -8,6 +8,7 @@ import { isAgreed, usesKey } from '../../registry/balance/balancer.ts'
 import { withoutMapping } from '../../base/forwarded.ts'
 import { CallError } from '../http/attempts.ts'
 import type { Caller } from '../http/caller.ts'
+import { callOptionsFor } from '../http/declared-options.ts'
 import type { CallHandler, Exchange } from '../http/exchange.ts'
 import type { CallPlan } from '../http/options.ts'
 import { hasBody } from '../../http/requests/body.ts'
@@ -54,9 +55,11 @@ export class Forwarding implements CallHandler {
   route: Route | undefined
   readonly #response: ServerResponse
   readonly #context: ForwardingContext
-  #controller: Controller | undefined
+  #controller: (Controller & Partial<Pick<Exchange, 'instance'>>) | undefined
   /** The host that the client asked for. */
   #authority = ''
+  /** Path and query of the call. */
+  #path = ''
   #hasData = false
   #isOver = false
 
@@ -82,16 +85,23 @@ export class Forwarding implements CallHandler {
 
   /** No byte has moved for `idleTimeoutMs`. While the proxy waits for a response, the time-out of the call counts instead. */
   idle(): void {
-    if (this.awaitsResponse) return
+    if (this.request.complete && !this.#response.headersSent) return
     this.request.socket.destroy()
     this.#controller?.abort(
       new HttpError('ROLLCALL_CALL_TIMEOUT', 504, 'No byte has moved for idleTimeoutMs'),
     )
   }
 
-  /** Whether the whole request has arrived, and no response has begun. The time-out of the call limits that wait. */
-  get awaitsResponse(): boolean {
-    return this.request.complete && !this.#response.headersSent
+  /**
+   * How much longer a stop should wait for a response that has not begun, ms. Infinity: the time-out of the call ends that wait. It
+   * does not run while a client is slow to send the body. So an upload has `timeoutMs` from its start, as at the service itself.
+   */
+  get awaitedMs(): number {
+    if (this.#response.headersSent || this.route === undefined) return 0
+    const instance = this.#controller?.instance
+    if (this.request.complete || instance === undefined) return Infinity
+    const { timeoutMs } = callOptionsFor(this.route.plan, this.#path, instance)
+    return this.startedAt + timeoutMs - performance.now()
   }
 
   #send(table: RouteTable, isWebSocket: boolean): void {
@@ -106,6 +116,7 @@ export class Forwarding implements CallHandler {
 
     const address = withoutMapping(request.socket.remoteAddress ?? '')
     const prefix = route.stripPath ? route.path : ''
+    this.#path = path.slice(prefix.length)
     const headers = requestHeaders(request, {
       address,
       isTrusted: options.isTrusted(address),
@@ -118,7 +129,7 @@ export class Forwarding implements CallHandler {
       this.#planOf(route, path, address),
       {
         method: request.method ?? 'GET',
-        path: path.slice(prefix.length),
+        path: this.#path,
         headers,
         body: hasBody(request) ? this.#body() : null,
         upgrade: isWebSocket ? 'websocket' : null,

@@ -156,9 +156,10 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
       },
       cut: () => asProxied(closer.cut()),
       awaitedMs: () =>
-        this.#connections.values().some((running) => running.values().some((each) => each.awaitsResponse))
-          ? Infinity
-          : 0,
+        this.#connections
+          .values()
+          .flatMap((running) => running)
+          .reduce((most, each) => Math.max(most, each.awaitedMs), 0),
     }
     const { drain } = registry.lifecycle
     const close = (): Promise<void> => this.close({ graceMs: Math.min(GRACE_MS, Math.ceil(drain.leftMs)) })
