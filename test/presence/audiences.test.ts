@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { Monitor } from '../../src/index.ts'
 import { createPresence, type Presence } from '../../src/presence/index.ts'
 import { recordLastSeen } from '../../src/presence/postgres/index.ts'
@@ -12,7 +12,7 @@ import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/inde
 type Role = string
 
 /** Starts the roles of each server, a few seconds after those of the one before. */
-async function setUp(net: SimulatedNetwork, roles: readonly (readonly Role[])[], options = {}) {
+async function startIdle(net: SimulatedNetwork, roles: readonly (readonly Role[])[], options = {}) {
   const nodes = await cluster(roles.length, { net, ...options })
   const presences = nodes.map(({ tracker }) => createPresence(tracker))
   /** What each audience was told of users, as `ada true`. */
@@ -40,6 +40,32 @@ async function setUp(net: SimulatedNetwork, roles: readonly (readonly Role[])[],
   }
   return { nodes, presences, told, start, mute }
 }
+
+/** The same, after one user has come and left. A writer asks which table it has only when it has work. */
+async function setUp(...args: Parameters<typeof startIdle>) {
+  const [net] = args
+  const site = await startIdle(...args)
+  const tab = new Monitor()
+  site.presences[0].set(tab, 'lobby', 'first')
+  await net.run(1_000)
+  tab.close()
+  // Until no reporter remembers that visit, and could repeat it.
+  await net.run(120_000)
+  for (const log of site.told.values()) log.length = 0
+  return site
+}
+
+test('each database gets the very first user, although no writer knows its table yet', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { presences, told } = await startIdle(net, [['last_seen'], ['last_seen@two'], ['last_seen']])
+    const tab = new Monitor()
+    presences[2].set(tab, 'room', 'ada')
+    await net.run(2_000)
+    for (const log of told.values()) expect(new Set(log)).toEqual(new Set(['ada true']))
+    tab.close()
+    await net.run(25_000)
+    expect([...told.values()].map((log) => log.at(-1))).toEqual(['ada false', 'ada false'])
+  }))
 
 test.each<Role[][]>([
   [['listener'], ['last_seen']],
@@ -109,6 +135,46 @@ test.each([
     await net.run(60_000)
     expect(told.get('last_seen')?.at(-1)).toBe(row)
     expect(new Set(told.get(other))).toEqual(new Set(['ada true']))
+  }),
+)
+
+test.each([1, 2])('%i writers without users leave the pool alone, so that it can end at once', (count) =>
+  simulate({ seed: 1 }, async (net) => {
+    const nodes = await cluster(count, { net })
+    const query = vi.fn(() => new Promise<never>(() => undefined))
+    const presences = nodes.map(({ tracker }) => createPresence(tracker))
+    for (const presence of presences) recordLastSeen(presence, { query }, { topics: ['room'] })
+    presences[0].set(new Monitor(), 'typing', 'ada')
+    await net.run(50_000)
+    for (const { registry } of nodes) await net.settle(registry.shutdown())
+    expect(query).not.toHaveBeenCalled()
+  }),
+)
+
+test('a writer whose database does not tell its table stops asking when the last user has left', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [node] = await cluster(1, { net })
+    const presence = createPresence(node!.tracker)
+    const query = vi.fn(() => Promise.resolve({ rows: [] }))
+    recordLastSeen(presence, { query }, { comparePeriodMs: 3_600_000 })
+    const tab = new Monitor()
+    presence.set(tab, 'room', 'ada')
+    await net.run(1_000)
+    tab.close()
+    await net.run(10_000)
+    query.mockClear()
+    await net.run(300_000)
+    expect(query).not.toHaveBeenCalled()
+  }))
+
+test.each([0, 3_000])('a writer that starts %i ms after it knows of users gives way before it writes', (ms) =>
+  simulate({ seed: 1 }, async (net) => {
+    const { presences, told, start } = await setUp(net, [['last_seen'], []])
+    presences[0].set(new Monitor(), 'room', 'ada')
+    await net.run(ms)
+    start(presences[1], 'last_seen#late')
+    await net.run(30_000)
+    expect(Object.fromEntries(told)).toEqual({ last_seen: ['ada true'], 'last_seen#late': [] })
   }),
 )
 

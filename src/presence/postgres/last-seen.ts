@@ -51,8 +51,10 @@ export function lastSeenSchema(options: TableOptions = {}): string {
  * Keeps a table of who is online, and of when the others left. Call it on every server. Failures of the database go to the event
  * `problem` of the presence.
  *
- * The writers of one table choose one of them to write. Each asks its database which table it has, and writes by itself until
- * it knows. The last writer of a table sets all users offline when it stops. It leaves that to the next comparison if another
+ * The writers of one table choose one of them to write. At the first user or comparison, each asks its database which table it
+ * has. It writes by itself until it knows, so the first rows may be written more than once.
+ *
+ * The last writer of a table sets all users offline when it stops. It leaves that to the next comparison if another
  * writer has the same names of database, schema and table, or has not told them, because the table may then be in use.
  *
  * A node that stops waits until all events are saved, so end the pool in `after`. A shutdown waits until 1.5 s after its

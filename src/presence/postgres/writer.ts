@@ -4,6 +4,7 @@ import { inBackground } from '../../base/time/system.ts'
 import { sleep } from '../../base/time/waits.ts'
 import { printValue } from '../../base/validation.ts'
 import { localNodeOf } from '../../tracker/local-node.ts'
+import type { Diff } from '../../tracker/types.ts'
 import { isUserTopic } from '../arguments.ts'
 import { idOf } from '../notes.ts'
 import type { Presence, ReporterRole } from '../presence.ts'
@@ -57,6 +58,9 @@ export class Writer {
   #savedAtClose: Promise<void> | undefined
   #mustCompare = false
   #retries = 0
+  /** The earliest time for the next attempt to identify the table. Infinity once it is known. */
+  #identifyAt = -Infinity
+  #identifyPauseMs = RETRY_MS
   /** The failure of the last attempt. A repeat of it is not reported. */
   #failure: RollcallError | undefined
   /** The time of the last comparison could not be saved, and that was reported. */
@@ -78,7 +82,7 @@ export class Writer {
       void this.#write()
     })
     this.#marks = new Marks(presence, this.#role, table, isWanted, comparePeriodMs)
-    void this.#identify()
+    this.#identifyAtFirstUser()
     void this.#compareEvery(comparePeriodMs)
     void this.#markRegularly()
   }
@@ -103,18 +107,39 @@ export class Writer {
       this.#presence.reportProblem('', new RollcallError('ROLLCALL_LAST_SEEN_LOST', message))
   }
 
+  /** A server that joins a cluster with users can then give way before it has written them all again. */
+  #identifyAtFirstUser(): void {
+    const presence = this.#presence
+    const stop = (): void => void presence.tracker.off('diff', onDiff)
+    const onDiff = ({ joins }: Diff): void => {
+      if (!joins.some(({ topic }) => isUserTopic(topic) && this.#isWanted(topic))) return
+      stop()
+      void this.#write()
+    }
+    if (presence.closed) return
+    if (presence.topics().some(this.#isWanted)) void this.#write()
+    else {
+      presence.tracker.on('diff', onDiff)
+      presence.once('close', stop)
+    }
+  }
+
   /**
-   * One answer is enough. After a restart or a failover of the database, writers that start later get another identity. They then
+   * Only a writer that has work asks. `pool.end()` waits for each query, so a database that hangs would otherwise hold up the stop
+   * of an idle server.
+   *
+   * One answer is enough. After a restart or a failover of the database, writers that ask later get another identity. They then
    * choose a second reporter, until the earlier writers have stopped.
    */
   async #identify(): Promise<void> {
-    for (let pauseMs = RETRY_MS; !this.#presence.closed && !this.#table.isClosed; pauseMs *= 2) {
-      const identity = await this.#table.identity()
-      if (identity !== undefined) {
-        this.#role.identify(identity)
-        return
-      }
-      await sleep(this.#background, Math.min(pauseMs, MAX_IDENTIFY_PAUSE_MS))
+    if (this.#presence.closed || this.#clock.now() < this.#identifyAt) return
+    const identity = await this.#table.identity()
+    if (identity === undefined) {
+      this.#identifyAt = this.#clock.now() + this.#identifyPauseMs
+      this.#identifyPauseMs = Math.min(2 * this.#identifyPauseMs, MAX_IDENTIFY_PAUSE_MS)
+    } else {
+      this.#identifyAt = Infinity
+      this.#role.identify(identity)
     }
   }
 
@@ -142,6 +167,7 @@ export class Writer {
     const release = this.#presence.tracker.awaitAtClose((deadline) => this.#savedBeforeClose(deadline))
     await sleep(this.#clock, COLLECT_MS)
     while (!this.#table.isClosed) {
+      await this.#identify()
       // The mark comes first, so that whoever reads the rows of this cluster finds it too.
       await this.#marks.refresh()
       if (this.#unsaved.size === 0 && !this.#mustCompare) break

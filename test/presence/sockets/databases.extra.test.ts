@@ -72,8 +72,8 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('writers of one cluster'
       first.tracker
         .list('rollcall/presence/status')
         .flatMap(({ node, meta }) => ('of' in (meta as object) ? node : []))
-    await expect.poll(deputies).toContain(second.tracker.id)
     second.presence.set(second.tab, 'chat', 'ada')
+    await expect.poll(deputies).toContain(second.tracker.id)
     await expect.poll(first.rows).toEqual([{ key: 'ada', online: true }])
   })
 })
