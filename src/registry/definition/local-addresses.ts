@@ -61,7 +61,6 @@ export function isPlainlyOtherHost(theirs: readonly string[], own: readonly stri
   if (interfaceOf.size === 0) return false
   const advertised = hostsIn(own)
   const common = hosts.filter((host) => interfaceOf.has(host) || advertised.includes(host))
-  const isOnBridge = (host: string): boolean =>
-    BRIDGE_NAME.test(interfaceOf.get(host) ?? '')
+  const isOnBridge = (host: string): boolean => BRIDGE_NAME.test(interfaceOf.get(host) ?? '')
   return common.length < hosts.length && common.every(isOnBridge)
 }
