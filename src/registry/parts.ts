@@ -119,6 +119,7 @@ export class RegistryParts {
       dependents: this.dependents,
       leave: (reason) => this.#leave(reason),
       pubsub: this.local.pubsub,
+      hasOpenHolds: () => this.holds.hasOpen,
       forget: () => this.#forget(),
       beforeEnd: () => this.stopRequests.dropIdleListeners(),
     })

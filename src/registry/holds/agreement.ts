@@ -2,9 +2,8 @@ import type { NodeId } from '../../core/frame.ts'
 import type { Monitor } from '../../tracker/monitors/monitor.ts'
 import type { RegistryNode } from '../api/node.ts'
 import { isShifted } from '../balance/lever-shares.ts'
-import { instanceId, isReady, type ServiceEntry } from '../definition/instance.ts'
 import { KeyMap, type KeyMapParts } from './key-map.ts'
-import { readRosters, ROSTER_TOPIC, stampOf, type Roster } from './rosters.ts'
+import { ROSTER_TOPIC, stampOf, type OwnLever, type Roster } from './rosters.ts'
 
 export interface AgreementParts
   extends KeyMapParts, Pick<RegistryNode, 'tracker' | 'clock' | 'catchingUp' | 'nodeInfo'> {
@@ -14,17 +13,16 @@ export interface AgreementParts
 
 /** The instances of a service on nodes that are up. */
 export interface Instances {
-  /** As their nodes wrote them. */
-  readonly written: readonly ServiceEntry[]
-  /** Under the levers for the whole cluster. */
+  /** All that have one, in any state. */
+  readonly nodes: ReadonlySet<NodeId>
   readonly map: KeyMap
+  /** Of the ready nodes that can hold keys. */
   readonly terms: ReadonlyMap<NodeId, string>
+  readonly ownLevers: readonly OwnLever[]
 }
 
 /** At the start of a spell, every rival delays all keys for so long. One that has not answered by then may hang, ms. */
 const ANSWER_MS = 200
-/** Versions of the library that write no roster, and hold no keys. */
-const WITHOUT_HOLDS = /^0\.(?:\d|1[0-2])\./
 
 /**
  * Decides when this node may take a free key that the hash gives it, without asking anybody.
@@ -68,13 +66,12 @@ export class Agreement {
   }
 
   /**
-   * Reads the rosters, and writes that of this node. Throws as `tracker.track`, and then allows no key.
+   * Writes the roster of this node. Throws as `tracker.track`, and then allows no key.
    *
    * @param takesKeys - false while this node may have missed writes of the others
    */
-  review(instances: Instances, takesKeys: boolean): void {
+  review(instances: Instances, rosters: ReadonlyMap<NodeId, Roster>, takesKeys: boolean): void {
     const { tracker, clock } = this.#parts
-    const rosters = readRosters(tracker.getByKey(ROSTER_TOPIC, this.#name))
     const terms = new Map(instances.terms)
     if (!takesKeys) terms.delete(tracker.id)
     if (this.#spell === 0 || terms.get(tracker.id) !== this.#terms) this.#beginSpell(terms.get(tracker.id))
@@ -88,13 +85,13 @@ export class Agreement {
     const listOf = ({ stamps: text }: Roster): ReadonlySet<string> =>
       sets.getOrInsertComputed(text, () => new Set(text.split(' ')))
     const rivals: NodeId[] = []
-    for (const [node, entries] of Map.groupBy(instances.written, (entry) => entry.node)) {
+    for (const node of instances.nodes) {
       if (node === tracker.id) continue
       const roster = rosters.get(node)
       const list = roster && listOf(roster)
       if (own !== undefined && list?.has(own) === true && list.has(stamps.get(node) ?? ''))
         this.#isSure ||= roster?.state === 'sure'
-      else if ((stamps.has(node) || entries.some(isReady)) && this.#mayTake(node, roster)) rivals.push(node)
+      else if (stamps.has(node) && roster?.state !== 'out') rivals.push(node)
     }
 
     const lists = [...sets.values()]
@@ -107,7 +104,8 @@ export class Agreement {
     ;[this.#rivals, this.summary] = [undefined, '']
 
     const state = own === undefined ? 'out' : this.#isSure ? 'sure' : 'new'
-    this.#publish({ spell: this.#spell, state, stamps: [...stamps.values()].sort().join(' ') })
+    const listed = [...stamps.values()].sort().join(' ')
+    this.#publish({ spell: this.#spell, state, stamps: listed, levers: instances.ownLevers })
     if (state !== 'sure' || lacksNews || awaitsAnswers) return
     this.summary = [own, ...rivals.map((node) => `${node} ${rosters.get(node)?.stamps ?? ''}`)].join()
     this.#rivals = rivals.map((rival) => {
@@ -119,19 +117,12 @@ export class Agreement {
     })
   }
 
-  /** The keys as a rival may see them. It may not know of a lever that puts it out of service. */
-  #mapOf(rival: NodeId, { written, map }: Instances, isListed: (node: NodeId) => boolean): KeyMap {
-    const shown = [...map.ready.values()]
-    const isShift = shown.some(isShifted)
-    const others = shown.filter(({ node }) => node === rival || (!isShift && isListed(node)))
-    const unshown = written.filter((entry) => entry.node === rival && !map.ready.has(instanceId(entry)))
-    return new KeyMap(this.#parts, this.#name, [...others, ...unshown])
-  }
-
-  #mayTake(node: NodeId, roster: Roster | undefined): boolean {
-    if (roster !== undefined) return roster.state !== 'out'
-    const library = this.#parts.nodeInfo(node)?.library
-    return library !== undefined && !WITHOUT_HOLDS.test(library)
+  /** The keys as a rival may see them. */
+  #mapOf(rival: NodeId, { map }: Instances, isListed: (node: NodeId) => boolean): KeyMap {
+    const ready = [...map.ready.values()]
+    const isShift = ready.some(isShifted)
+    const known = ready.filter(({ node }) => node === rival || (!isShift && isListed(node)))
+    return new KeyMap(this.#parts, this.#name, known)
   }
 
   #beginSpell(terms: string | undefined): void {

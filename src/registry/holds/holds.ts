@@ -1,4 +1,3 @@
-import { BoundedMap } from '../../base/bounded-map.ts'
 import { checkSignal } from '../../base/checks.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { finishWithin, type Lost } from '../../base/stop/participant.ts'
@@ -30,9 +29,6 @@ export interface HoldsParts extends ServiceHoldsParts, Pick<RegistryNode, 'optio
   readonly graceMs: () => number
 }
 
-/** So many services are remembered after their last instance in this process has ended. */
-const MAX_ENDED = 1_024
-
 /**
  * The holds of this process. A node takes part in the holds of a service from its first `hold`, or from the first roster of
  * another node, for as long as it has an instance. So other services cost nothing.
@@ -40,7 +36,6 @@ const MAX_ENDED = 1_024
 export class Holds implements Observer {
   readonly #parts: HoldsParts
   readonly #services = new Map<string, ServiceHolds>()
-  readonly #ended = new BoundedMap<string, true>(MAX_ENDED)
 
   constructor(parts: HoldsParts) {
     this.#parts = parts
@@ -48,6 +43,10 @@ export class Holds implements Observer {
 
   get services(): Iterable<Pick<ServiceHolds, 'name' | 'holds'>> {
     return this.#services.values()
+  }
+
+  get hasOpen(): boolean {
+    return this.#services.values().some(({ hasOpen }) => hasOpen)
   }
 
   /** Call it after the line has begun to listen, so that `authorize` has judged each instance first. */
@@ -81,11 +80,10 @@ export class Holds implements Observer {
   close(): void {
     const { tracker, registrations } = this.#parts
     tracker.off('diff', this.#receive)
-    for (const service of this.#services.values()) {
-      service.close()
-      if (service.holds.length === 0) continue
-      for (const each of registrations.list())
-        if (each.instance.name === service.name && !each.isDraining) void each.drainUntil(service.finish())
+    for (const service of this.#services.values()) service.close()
+    for (const each of this.hasOpen ? registrations.list() : []) {
+      const service = this.#services.get(each.instance.name)
+      if (service?.hasOpen === true) void each.drainUntil(service.finish())
     }
   }
 
@@ -95,7 +93,7 @@ export class Holds implements Observer {
     if (request.signal?.aborted === true) request.reject(request.signal.reason)
     else if (service !== undefined) service.requests.add(request)
     else if (isClosed) answer(request, { is: 'ended', error: () => new RollcallError('ROLLCALL_CLOSED') })
-    else if (isShutDown || this.#ended.has(name))
+    else if (isShutDown || this.#parts.registrations.hasEnded(name))
       answer(request, { is: 'ended', error: () => notOwner(name, request.key, HAS_ENDED) })
     else {
       const rule = 'must have an instance in this registry. Await serve, or call register, before hold'
@@ -109,7 +107,6 @@ export class Holds implements Observer {
     if (!tracker.getByKey(SERVICE_TOPIC, name).some(({ node }) => node === tracker.id)) return undefined
     const service = new ServiceHolds(this.#parts, name, () => {
       this.#services.delete(name)
-      this.#ended.set(name, true)
       leaveDrain()
     })
     this.#services.set(name, service)
@@ -143,11 +140,16 @@ export class Holds implements Observer {
   }
 
   readonly #beforeGoodbye: CloseHook = () => {
-    const { clock, log } = this.#parts
+    const { clock, log, lifecycle } = this.#parts
     const graceMs = this.#parts.graceMs()
     const onCut = (lost: Lost): void => log.drainCut(graceMs, [lost])
     this.close()
-    const finished = this.#services.values().map((service) => finishWithin(service, clock, graceMs, onCut))
+    // The drain of a shutdown has its own deadline.
+    const finished = this.#services
+      .values()
+      .map((service) =>
+        lifecycle.isShutDown ? service.finish() : finishWithin(service, clock, graceMs, onCut),
+      )
     return { work: Promise.all(finished).then(() => undefined) }
   }
 }

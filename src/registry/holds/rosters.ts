@@ -1,6 +1,8 @@
 import { isRecord } from '../../base/validation.ts'
 import type { Entry, NodeId } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
+import type { NodeInfo } from '../../tracker/types.ts'
+import type { LeverMark } from '../api/levers.ts'
 import { hashText } from '../balance/hash.ts'
 import { isShifted } from '../balance/lever-shares.ts'
 import { instanceId, type ServiceEntry } from '../definition/instance.ts'
@@ -17,17 +19,50 @@ export type Roster = {
   readonly state: 'out' | 'new' | 'sure'
   /** The stamps of the ready nodes that it knows, sorted and joined by spaces. */
   readonly stamps: string
+  readonly levers: readonly OwnLever[]
 }
+
+/**
+ * A lever for the whole cluster that a node applies to some of its own instances. Nodes may disagree about levers, for example if one
+ * cannot reach the administrator. So for holds, only the word of the instance's node counts.
+ */
+export type OwnLever = Pick<LeverMark, 'id' | 'kind' | 'shift'> & { readonly refs: readonly number[] }
+
+export function ownLeversOf(entries: readonly ServiceEntry[]): OwnLever[] {
+  const levers = new Map<string, OwnLever & { readonly refs: number[] }>()
+  for (const { ref, levers: marks = [] } of entries)
+    for (const { id, kind, shift } of marks)
+      levers.getOrInsert(id, { id, kind, ...(shift && { shift }), refs: [] }).refs.push(ref)
+  return [...levers.values()]
+}
+
+export const marksIn = (roster: Roster | undefined, { ref }: ServiceEntry): LeverMark[] =>
+  roster?.levers.flatMap(({ refs, ...mark }) => (refs.includes(ref) ? { ...mark, reason: '' } : [])) ?? []
+
+const isOwnLever = (value: unknown): boolean =>
+  isRecord(value) &&
+  typeof value['id'] === 'string' &&
+  Array.isArray(value['refs']) &&
+  (value['shift'] === undefined ||
+    (isRecord(value['shift']) && typeof value['shift']['percent'] === 'number'))
+
+const isRoster = (meta: unknown): meta is Roster =>
+  isRecord(meta) &&
+  typeof meta['spell'] === 'number' &&
+  typeof meta['stamps'] === 'string' &&
+  Array.isArray(meta['levers']) &&
+  meta['levers'].every(isOwnLever)
+
+/** Versions of the library that write no roster, and hold no keys. */
+const WITHOUT_HOLDS = /^0\.(?:\d|1[0-2])\./
+
+/** False also for the instance that a lever has added, which has no node. */
+export const canHold = (node: NodeInfo | undefined): boolean =>
+  node !== undefined && !WITHOUT_HOLDS.test(node.library)
 
 /** By node. A state of a later version counts as `new`. */
 export const readRosters = (entries: readonly Entry<Json>[]): Map<NodeId, Roster> =>
-  new Map(
-    entries.flatMap(({ node, meta }) =>
-      isRecord(meta) && typeof meta['spell'] === 'number' && typeof meta['stamps'] === 'string'
-        ? [[node, meta as Roster]]
-        : [],
-    ),
-  )
+  new Map(entries.flatMap(({ node, meta }) => (isRoster(meta) ? [[node, meta]] : [])))
 
 /**
  * All that decides which keys the hash gives to each ready node. Usually, the order of two instances for a key depends only on these

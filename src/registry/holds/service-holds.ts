@@ -53,6 +53,10 @@ export class ServiceHolds implements Participant {
     return this.#holds.values()
   }
 
+  get hasOpen(): boolean {
+    return this.#holds.size > 0
+  }
+
   /** Call it in the event queue of the tracker. See `Standing.review`. */
   review(rereads: boolean): void {
     const standing = this.#standing

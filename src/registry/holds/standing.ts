@@ -1,7 +1,9 @@
 import { outsideRequests } from '../../base/context.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import { inBackground } from '../../base/time/system.ts'
+import type { NodeId } from '../../core/frame.ts'
 import type { Monitor } from '../../tracker/monitors/monitor.ts'
+import type { LeverMark } from '../api/levers.ts'
 import type { RegistryNode } from '../api/node.ts'
 import { readEntry, SERVICE_TOPIC, stateOf, type ServiceEntry } from '../definition/instance.ts'
 import type { Joining } from '../lookup/joining.ts'
@@ -9,7 +11,7 @@ import type { Majority } from '../lookup/majority.ts'
 import type { Authorizer } from '../stages/authorizer.ts'
 import { Agreement, type AgreementParts, type Instances } from './agreement.ts'
 import { KeyMap } from './key-map.ts'
-import { termsOf } from './rosters.ts'
+import { canHold, marksIn, ownLeversOf, readRosters, ROSTER_TOPIC, termsOf, type Roster } from './rosters.ts'
 
 export interface StandingParts extends AgreementParts, Pick<RegistryNode, 'thaw' | 'progress'> {
   readonly joining: Joining
@@ -17,7 +19,7 @@ export interface StandingParts extends AgreementParts, Pick<RegistryNode, 'thaw'
   readonly authorizer: Pick<Authorizer, 'isRefused'>
   /** See `Overlay`. */
   readonly overrides: {
-    showShared(written: ServiceEntry): ServiceEntry
+    showShared(written: ServiceEntry, marks?: readonly LeverMark[]): ServiceEntry
     addedShared(service: string): ServiceEntry[]
   }
 }
@@ -39,10 +41,14 @@ export class Standing {
   obstacle: Obstacle | undefined
   /** Why the roster could not be written. */
   failure: unknown
+  /** The states of the instances of this node, without levers. */
+  ownStates: readonly string[] = []
   readonly #parts: StandingParts
   readonly #name: string
   readonly #onDue: () => void
   #instances: Instances
+  /** The levers in the rosters from which it was read. */
+  #levers = ''
   #summary = ''
   /** From then on, this node is on the smaller side unless it has heard more. */
   #heardUntil = Infinity
@@ -55,17 +61,11 @@ export class Standing {
     this.#name = name
     this.#onDue = onDue
     this.agreement = new Agreement(parts, name, monitor, onDue)
-    this.#instances = this.#read()
+    this.#instances = this.#read(new Map())
   }
 
   get map(): KeyMap {
     return this.#instances.map
-  }
-
-  /** The states of the instances of this node, without levers. */
-  get ownStates(): readonly string[] {
-    const { id } = this.#parts.tracker
-    return this.#instances.written.flatMap(({ node, meta }) => (node === id ? stateOf(meta) : []))
   }
 
   /**
@@ -74,8 +74,13 @@ export class Standing {
    * @param rereads - the instances may have changed, and not only the rosters
    */
   review(rereads: boolean): boolean {
-    const { clock, majority } = this.#parts
-    if (rereads) this.#instances = this.#read()
+    const { tracker, clock, majority } = this.#parts
+    const rosters = readRosters(tracker.getByKey(ROSTER_TOPIC, this.#name))
+    const levers = JSON.stringify(
+      [...rosters].flatMap(([node, each]) => (each.levers.length > 0 ? [node, each.levers] : [])),
+    )
+    if (rereads || levers !== this.#levers) this.#instances = this.#read(rosters)
+    this.#levers = levers
     const now = clock.now()
     // What arrives after a long pause may be old. It does not show that the others have waited for this node.
     const wasCutOff = this.#heardUntil < Infinity && now >= this.#dueAt + majority.limitMs
@@ -83,7 +88,7 @@ export class Standing {
     this.obstacle = wasCutOff || now >= this.#heardUntil ? 'minority' : this.#otherObstacle()
     try {
       this.failure = undefined
-      this.agreement.review(this.#instances, this.obstacle === undefined)
+      this.agreement.review(this.#instances, rosters, this.obstacle === undefined)
     } catch (error) {
       this.failure = error
     }
@@ -91,7 +96,14 @@ export class Standing {
     this.#reviewAt(isBlocked ? now + POLL_MS : Math.min(this.#heardUntil, this.agreement.dueAt))
 
     const before = this.#summary
-    const facts = [this.obstacle, isBlocked, this.agreement.summary, this.ownStates, ...this.#instances.terms]
+    const facts = [
+      this.obstacle,
+      isBlocked,
+      this.agreement.summary,
+      this.ownStates,
+      ...this.#instances.terms,
+      ...this.map.ready.keys(),
+    ]
     this.#summary = facts.join()
     return this.#summary !== before
   }
@@ -109,21 +121,35 @@ export class Standing {
   }
 
   /** It reads the tracker and not the index, because a freeze or a lever for one node must not change who gets a key. */
-  #read(): Instances {
-    const { tracker, authorizer, overrides } = this.#parts
+  #read(rosters: ReadonlyMap<NodeId, Roster>): Instances {
+    const { tracker, authorizer, overrides, nodeInfo } = this.#parts
     const written = tracker.getByKey(SERVICE_TOPIC, this.#name).flatMap((entry) => {
       const service = readEntry(entry)
       return typeof service === 'string' || authorizer.isRefused(entry) ? [] : service
     })
-    const shown = [...written, ...overrides.addedShared(this.#name)].map((each) => overrides.showShared(each))
+    const nodes = new Set(written.map(({ node }) => node))
+    const holders = new Set(nodes.values().filter((node) => canHold(nodeInfo(node))))
+    const isOwn = ({ node }: ServiceEntry): boolean => node === tracker.id
+    const shown = [...written, ...overrides.addedShared(this.#name)].map((entry) =>
+      overrides.showShared(
+        entry,
+        holders.has(entry.node) && !isOwn(entry) ? marksIn(rosters.get(entry.node), entry) : undefined,
+      ),
+    )
     const map = new KeyMap(this.#parts, this.#name, shown)
-    return { written, map, terms: termsOf(map) }
+    const terms = new Map(
+      termsOf(map)
+        .entries()
+        .filter(([node]) => holders.has(node)),
+    )
+    this.ownStates = written.filter(isOwn).map(({ meta }) => stateOf(meta))
+    return { nodes, map, terms, ownLevers: ownLeversOf(shown.filter(isOwn)) }
   }
 
   #otherObstacle(): Obstacle | undefined {
     const { joining, thaw, progress } = this.#parts
     if (joining.isJoiningFor(this.#name) || thaw.isBehind) return 'behind'
-    return this.#instances.written.some(({ node }) => progress.lacksEntriesOf(node)) ? 'partial' : undefined
+    return this.#instances.nodes.values().some(progress.lacksEntriesOf) ? 'partial' : undefined
   }
 
   #reviewAt(dueAt: number): void {

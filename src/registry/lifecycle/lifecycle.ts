@@ -41,6 +41,7 @@ export interface LifecycleParts {
   readonly leave: (reason: RollcallError) => Promise<void>
   /** `driver` is defined if the node has had a pubsub. */
   readonly pubsub: { readonly driver: object | undefined; isStopping: boolean }
+  readonly hasOpenHolds: () => boolean
   /** Drops the instances that the node last knew. */
   readonly forget: () => void
   /** Awaited when nothing is left that a further request to stop could join. */
@@ -83,7 +84,9 @@ export class Lifecycle {
 
   /** Whether new calls may start. After the node has left, they go to the instances that it last knew. */
   get allowsCalls(): boolean {
-    return !this.isClosed || (this.#state !== 'draining' && this.#callHolds.size > 0)
+    // A holder may need calls to save its work, and the node leaves only after its release.
+    const isSaving = this.#state === 'closing' && this.#parts.hasOpenHolds()
+    return !this.isClosed || isSaving || (this.#state !== 'draining' && this.#callHolds.size > 0)
   }
 
   /** The longest `graceMs` so far, and at least `PATIENCE_MS`. */

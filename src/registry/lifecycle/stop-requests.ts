@@ -21,6 +21,8 @@ export class StopRequests {
   readonly #listeners = new Set<StopListener>()
   /** The options of `startRegistry`. They are the defaults of every call. */
   #defaults: DrainOptions = {}
+  /** That of the latest call that waits for a signal, and has one. */
+  #armedGraceMs: number | undefined
   #dropProvisional: (() => void) | undefined
   #watch: DrainWatch | undefined
   readonly #finished: PromiseWithResolvers<void> = outsideRequests(() => Promise.withResolvers())
@@ -43,9 +45,9 @@ export class StopRequests {
       .then(() => (lifecycle.state === 'ended' ? this.#finished.promise : undefined))
   }
 
-  /** That of a call without options, ms. */
+  /** How long `close` waits for holds, ms. */
   get graceMs(): number {
-    return this.#timesOf({}).graceMs
+    return this.#timesOf({ graceMs: this.#armedGraceMs }).graceMs
   }
 
   /** See `registry.shutdown`. */
@@ -85,6 +87,7 @@ export class StopRequests {
   #listen(listener: StopListener, drain: DrainOptions, cleanUp: CleanUp | undefined): void {
     const lifecycle = this.#lifecycle
     this.#listeners.add(listener)
+    this.#armedGraceMs = drain.graceMs ?? this.#armedGraceMs
     if (getsSignals) this.#watch ??= new DrainWatch()
     // Its `after` runs in any stop, and relies on its `until`. But an `until` for another signal must not shorten the drain.
     if (drain.until !== undefined) lifecycle.drain.addUntil(drain.until, drain === this.#defaults)

@@ -52,7 +52,7 @@ export interface LookupsParts extends Pick<
   /** See `Snapshot.epoch`. */
   readonly epoch: string
   readonly calls: CallTracker
-  readonly authorizer: Pick<Authorizer, 'isRefused' | 'isUsed'>
+  readonly authorizer: Pick<Authorizer, 'isRefused' | 'hasRefused' | 'isUsed'>
   readonly overrides: Pick<Overrides, 'freeze'>
   readonly random: Random
   readonly queries: QueryContext
@@ -77,7 +77,7 @@ export class Lookups implements Observer {
     const { thaw, index, clock, random, queries, calls } = parts
     this.#parts = parts
     this.joining = new Joining(parts)
-    this.majority = new Majority(parts, index)
+    this.majority = new Majority(parts)
     const mayLack = (): boolean => thaw.isBehind || this.joining.isJoining
     this.#pool = new SelectorPool(index, queries, random, calls, this.counts, mayLack)
     this.#waiters = new Waiters(clock)

@@ -305,7 +305,7 @@ export class RegistrationHandle implements AsyncDisposable {
     this.#ended?.abort()
     this.#removeCloseListener()
     this.#entry.health?.stop()
-    this.#parts.host.ended(this)
+    this.#parts.host.ended(this, this.#entry.definition.name)
     // Its timer would keep the process running after the registry has closed.
     this.#parts.lease?.close()
   }

@@ -35,7 +35,7 @@ export interface RegistrationHost<Handle = never> {
   /** The liveness or startup probe failed, and the instance was removed. */
   readonly failed: (instance: Instance, run: ProbeRun) => void
   /** The registration has ended. */
-  readonly ended: (registration: Handle) => void
+  readonly ended: (registration: Handle, service: string) => void
 }
 
 export interface RegistrationParts<Handle = never> {

@@ -1,5 +1,6 @@
 import type { Server } from 'node:net'
 import { queueMicrotask } from '../../base/timers.ts'
+import { BoundedMap } from '../../base/bounded-map.ts'
 import { ServerCloser } from '../../base/stop/server-closer.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { HealthOptions, ProbeRun } from '../health/types.ts'
@@ -66,6 +67,9 @@ export interface RegistrationsParts extends Pick<
   readonly failed: (instance: Instance, run: ProbeRun) => void
 }
 
+/** So many services are remembered after a registration of them has ended. */
+const MAX_ENDED = 1_024
+
 /** The registrations of this process. */
 export class Registrations {
   readonly #parts: RegistrationsParts
@@ -77,6 +81,7 @@ export class Registrations {
   readonly #servers = new Map<Server | GrpcServer, ServerCloser | undefined>()
   /** The registrations of each server. An ended one stays until the next comes, because its requests may still be open. */
   readonly #servicesOf = new WeakMap<Server, readonly RegistrationHandle[]>()
+  readonly #endedNames = new BoundedMap<string, true>(MAX_ENDED)
   readonly #addresses: ServerAddresses
   readonly #ended = new AbortController()
   #ignored: readonly IgnoreProbeSpec[] = []
@@ -94,7 +99,8 @@ export class Registrations {
       flushAfterTurn: () => this.flushAfterTurn(),
       isIgnored: (name, probe) =>
         this.#ignored.some((spec) => spec.service === name && (spec.probe ?? probe) === probe),
-      ended: (registration) => {
+      ended: (registration, name) => {
+        this.#endedNames.set(name, true)
         this.#registrations.delete(registration)
         this.#served.get(registration)?.()
         this.#served.delete(registration)
@@ -108,6 +114,10 @@ export class Registrations {
 
   list(): readonly RegistrationHandle[] {
     return Object.freeze([...this.#registrations])
+  }
+
+  hasEnded(service: string): boolean {
+    return this.#endedNames.has(service)
   }
 
   /** See `registry.register`. */

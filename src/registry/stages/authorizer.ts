@@ -1,4 +1,5 @@
-import type { NodeId } from '../../core/frame.ts'
+import type { Entry, NodeId } from '../../core/frame.ts'
+import type { Json } from '../../core/json.ts'
 import { blame, guarded } from '../../base/owned-callbacks.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
 import { argumentError, isRecord } from '../../base/validation.ts'
@@ -81,6 +82,12 @@ export class Authorizer {
   /** Whether this entry of a node that is up is hidden. */
   isRefused({ node, ref }: Pick<ServiceEntry, 'node' | 'ref'>): boolean {
     const verdict = this.#present.get(node)?.get(ref)
+    return verdict !== undefined && verdict.shown === undefined
+  }
+
+  /** Whether the last verdict on this entry was a refusal. Its node may be down. */
+  hasRefused(entry: Entry<Json>): boolean {
+    const verdict = this.#verdicts.get(entry as ServiceEntry)
     return verdict !== undefined && verdict.shown === undefined
   }
 

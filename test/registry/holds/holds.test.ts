@@ -181,7 +181,7 @@ describe('a held key stays', () => {
       pull(a, { kind: 'out-of-service', node: c.id })
       await net.run(TOLD_MS)
       const [prompt, delayed] = [ofB, keysOf(b).filter((key) => ofC.includes(key))].map((keys) =>
-        keys.map((key) => ask(b, key)),
+        keys.map((key) => ask(b, key, { wait: true })),
       )
       await net.run(TOLD_MS)
       expect([new Set(statesOf(prompt)), new Set(statesOf(delayed))]).toEqual([

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { Monitor } from '../../../src/index.ts'
+import { createClient, serve } from '../../../src/service/index.ts'
 import { cluster, simulate } from '../../../src/testing/index.ts'
 import { pull } from '../operations/levers/lever-cluster.ts'
 import { ask, DOCS, KEYS, keysOf, routeOf, take, TOLD_MS, withFleet } from './fleet.ts'
@@ -132,4 +133,97 @@ test('hold works inside a listener, and a listener of the abort may release, ask
     instanceOf(a).setState('unready')
     await net.settle(closed!, 1_000)
     expect([requests[2].state, other.hold.signal.aborted]).toEqual(['ended', false])
+  }))
+
+test.each([
+  { kind: 'shift', service: 'Docs', version: '1.1.0', percent: 20 },
+  { kind: 'out-of-service', service: 'Docs', node: 'a' },
+] as const)('if one node does not obey a lever $kind, each key still has one holder', (lever) =>
+  simulate({ seed: 1 }, async (net) => {
+    const nodes = await cluster(3, { net, each: (at) => (at === 2 ? {} : { administrators: ['a-1'] }) })
+    nodes.forEach(({ registry }, at) => registry.register({ ...DOCS, version: at === 1 ? '1.1.0' : '1.0.0' }))
+    await net.run(TOLD_MS)
+    pull(nodes[0], lever)
+    await net.run(TOLD_MS)
+    const routed = nodes.flatMap((node) => KEYS.filter((key) => routeOf(nodes[0], key) === node.id))
+    const requests = nodes.flatMap((node) => KEYS.map((key) => ask(node, key, { wait: true })))
+    await net.run(TOLD_MS)
+    expect(requests.filter(({ state }) => state === 'held').map(({ key }) => key)).toEqual(routed)
+  }),
+)
+
+test('nodes that keep different instances under a lever limit-removal agree on the keys', () =>
+  withFleet(4, async ({ net, nodes, instanceOf, join }) => {
+    pull(nodes[0], {
+      kind: 'limit-removal',
+      service: 'Docs',
+      maxShare: 0.25,
+      windowMs: 600_000,
+      forMs: 600_000,
+    })
+    for (const node of nodes.slice(1)) {
+      await net.run(TOLD_MS)
+      instanceOf(node).setState('unready')
+    }
+    const late = await join('late')
+    late.registry.register(DOCS)
+    await net.run(3 * TOLD_MS)
+    const requests = [...nodes, late].flatMap((node) => KEYS.map((key) => ask(node, key, { wait: true })))
+    await net.run(TOLD_MS)
+    const held = requests.filter(({ state }) => state === 'held').map(({ key }) => key)
+    expect(held.sort()).toEqual(KEYS.toSorted())
+  }))
+
+test('nodes whose instances authorize refuses do not count in a split', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const nodes = await cluster(3, { net, authorize: ({ name }) => name === 'a' })
+    for (const node of nodes) node.registry.register(DOCS)
+    await net.run(TOLD_MS)
+    const hold = await take(nodes[0], 'k')
+    net.isolate(nodes[0])
+    await net.run(60_000)
+    expect([hold.signal.aborted, nodes[0].registry.owns(DOCS, '*', { key: 'k' })]).toEqual([false, true])
+  }))
+
+test('the first hold after the end of an instance is answered like a later one', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a] = await cluster(1, { net })
+    await net.settle(a.registry.register(DOCS).drain())
+    const requests = [ask(a, 'k'), ask(a, 'k', { wait: true })]
+    await net.run(0)
+    expect(requests.map(({ state }) => state)).toEqual([NOT_OWNER, 'ended'])
+  }))
+
+test('during close, a holder can save through a client, until its release', () =>
+  withFleet(2, async ({ net, nodes: [a, b] }) => {
+    const STORE = { name: 'Store', version: '1.0.0' }
+    await net.settle(serve(a.registry, STORE, (_, response) => response.end('saved')))
+    const store = createClient(b.registry, STORE)
+    const hold = await take(b, keysOf(b)[0])
+    const closed = b.registry.close()
+    const save = () => net.settle(store('/', { method: 'PUT' }).then((response) => response.text()))
+    expect(await save()).toBe('saved')
+    hold.release()
+    await expect(save()).rejects.toThrow('closed')
+    await net.settle(closed)
+  }))
+
+test('close during a shutdown waits for a hold until the graceMs of that shutdown', () =>
+  withFleet(1, async ({ net, nodes: [a] }) => {
+    await take(a, 'k')
+    const beganAt = net.clock.now()
+    void a.registry.shutdown({ graceMs: 20_000 })
+    await net.run(500)
+    await net.settle(a.registry.close())
+    expect(net.clock.now() - beganAt).toBeCloseTo(20_000, -2)
+  }))
+
+test('close waits for a hold until the graceMs of a shutdown that waits for a signal', () =>
+  withFleet(1, async ({ net, nodes: [a] }) => {
+    await take(a, 'k')
+    const stopped = a.registry.shutdown({ graceMs: 20_000, signals: ['SIGUSR2'] })
+    const beganAt = net.clock.now()
+    await net.settle(a.registry.close())
+    expect(net.clock.now() - beganAt).toBeCloseTo(20_000, -2)
+    await net.settle(stopped)
   }))

@@ -73,10 +73,12 @@ export class Overlay implements Overrides {
     return shown
   }
 
-  /** The entry as all nodes see it: under the levers for the whole cluster only. */
-  showShared(written: ServiceEntry): ServiceEntry {
-    const marks = this.#marksOf(written, 'cluster')
-    return marks === undefined ? written : withMarks(written, marks)
+  /** The entry under these levers. Default: those for the whole cluster that this node obeys. */
+  showShared(
+    written: ServiceEntry,
+    marks: readonly LeverMark[] = this.#marksOf(written, 'cluster') ?? [],
+  ): ServiceEntry {
+    return marks.length === 0 ? written : withMarks(written, marks)
   }
 
   /** The instances that levers for the whole cluster have added to a service. */
