@@ -190,7 +190,14 @@ export class Checker {
     const unheard = others.filter(
       (other) => isParted(other) && other.instances.some(({ activeAt }) => activeAt > since - 2 * newsMs),
     )
-    return heard.length + 1 < unheard.length
+    // A node that starts during a kill can learn of the victim, and miss the proof. Only a proven death does not count.
+    const silent = new Set(
+      process.registry.nodes().flatMap(({ id, reason }) => (reason === 'silent' ? id : [])),
+    )
+    const unproven = others.filter(
+      ({ id, endedAt }) => Math.abs(endedAt - process.startedAt) < newsMs && silent.has(id),
+    )
+    return heard.length + 1 < new Set([...unheard, ...unproven]).size
   }
 
   /** Both were open at one time. */

@@ -87,7 +87,8 @@ export async function play(story: Story): Promise<Checker['counts']> {
   }
 
   for (let host = 0; host < story.size; host++) await steps.start(host)
-  for (let step = 0; step < story.steps; step++) {
+  // A story with few instances goes on until it has enough grants to show something.
+  for (let step = 0; step < story.steps * (checker.counts.grants > 100 ? 1 : 2); step++) {
     if (step % 12 === 11) {
       await calm()
       if (story.isGentle || random.chance(0.5)) await handOver()
