@@ -173,7 +173,7 @@ module.exports = {
       '^src/registry/(lookup/query|balance/balancer)\\.ts$',
       '^src/tracker/log/logger\\.ts$',
       '^src/calls/http/',
-      '^src/http/(requests/body|responses/(problem|response))\\.ts$',
+      '^src/http/responses/(problem|response)\\.ts$',
       '^node_modules/undici/',
       '^(node:)?(events|http|net|stream)$',
     ]),

@@ -7,3 +7,7 @@ import type * as Https from 'node:https'
 export const http = (): typeof Http => process.getBuiltinModule('node:http')
 
 export const https = (): typeof Https => process.getBuiltinModule('node:https')
+
+/** Whether the headers announce a body. */
+export const hasBody = ({ headers }: Http.IncomingMessage): boolean =>
+  headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
+import { hasBody } from '../node-http.ts'
 import type { Clock } from '../time/clock.ts'
 
 /** Bun before 1.5 counts no bytes. */
@@ -29,7 +30,11 @@ export class WaitingCaller {
     this.#socket = 'socket' in request ? request.socket : undefined
     this.#bytesBefore = this.#socket?.bytesWritten ?? 0
     this.#since = clock.now()
-    ;(request as NodeJS.EventEmitter).on('end', () => (this.#since = clock.now()))
+    if ('socket' in request ? hasBody(request) : !request.endAfterHeaders) this.#restartAtEnd(request)
+  }
+
+  #restartAtEnd(body: NodeJS.EventEmitter): void {
+    body.on('end', () => (this.#since = this.#clock.now()))
   }
 
   /**

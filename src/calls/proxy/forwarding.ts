@@ -11,7 +11,7 @@ import type { Caller } from '../http/caller.ts'
 import { callOptionsFor } from '../http/declared-options.ts'
 import type { CallHandler, Exchange } from '../http/exchange.ts'
 import type { CallPlan } from '../http/options.ts'
-import { hasBody } from '../../http/requests/body.ts'
+import { hasBody } from '../../base/node-http.ts'
 import { HttpError, problem, problemFromError } from '../../http/responses/problem.ts'
 import { COMMON_HEADERS, type HttpResponse } from '../../http/responses/response.ts'
 import {

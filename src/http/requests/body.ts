@@ -2,14 +2,11 @@ import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
 import { MIMEType } from 'node:util'
 import { printValue } from '../../base/validation.ts'
+import { hasBody } from '../../base/node-http.ts'
 import { HttpError } from '../responses/problem.ts'
 
 /** The search for a fault builds a syntax tree, which takes a microsecond and over 100 bytes for each character. */
 const MAX_SEARCHED_LENGTH = 8 * 1024
-
-/** Whether the headers announce a body. */
-export const hasBody = ({ headers }: IncomingMessage): boolean =>
-  headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0
 
 /**
  * Reads the JSON body of a request. Resolves with `undefined` when there is no body. When an earlier middleware has already

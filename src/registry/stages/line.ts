@@ -210,6 +210,8 @@ export class Line {
     this.#readNodes()
     this.#catchUp()
     if (this.#isOpen()) this.#forgetNodes()
+    // The time of the levers has stood still.
+    if (this.#isOpen()) this.#settleOverrides()
   }
 
   /** Passes on what was held back, until a listener freezes or closes the registry. */
