@@ -75,11 +75,17 @@ test('an object of another version gets an error with the cause and the cure', a
       () => two.createPresence(registry),
       () => registry.register(web, { monitor: new two.Monitor() }),
       () => one.Monitor.of(new two.Monitor()),
-      () => registry.lookup(web),
-      () => two.createFetch(registry)(web, '/'),
+      () => two.createFetch(registry),
     ].map(thrown))
     console.log(JSON.stringify(errors.map(({ message }) => message)))`)
-  expect(result).toEqual(Array(5).fill(expect.stringMatching(/another copy of rollcall.*npm ls rollcall/)))
+  expect(result).toEqual(Array(4).fill(expect.stringMatching(/another copy of rollcall.*npm ls rollcall/)))
+})
+
+test('a definition of another version works like a plain object', async () => {
+  const result = await resultOf(`${await twoCopies('9.9.9')}
+    registry.register(web)
+    console.log(JSON.stringify(registry.lookup(web).service.name === web.name))`)
+  expect(result).toBe(true)
 })
 
 test('open nodes with one name and one cluster cause one warning, also across copies', async () => {
