@@ -10,6 +10,9 @@ import type { View } from './messages.ts'
 const DEADLINE_MS = 25_000
 const POLL_MS = 50
 const QUIET_MS = 4 * PERIODS.broadcastPeriodMs
+/** Nodes that join less than a second apart can hand on the last beat of a dead node. P1 allows them to list it for so long. */
+const DEAD_SHOWN_MS = PERIODS.downPeriodMs + 3 * PERIODS.broadcastPeriodMs
+const HAS_ENDED = 'is up, but has ended'
 const MAX_SHOWN = 12
 /** Events are checked after this delay. A process reports its pauses late, and they can explain the events. */
 const HINDSIGHT_MS = 6_000
@@ -64,7 +67,8 @@ export class Checks {
       const observations = await this.#observe()
       const wrong = this.#wrong(observations)
       if (wrong.length === 0) break
-      if (!this.#isDisturbed(observations)) {
+      const mayShowDead = since(startedAt) < DEAD_SHOWN_MS && wrong.some((line) => line.endsWith(HAS_ENDED))
+      if (!mayShowDead && !this.#isDisturbed(observations)) {
         throw new Error(await this.#explain('the nodes no longer agree', observations, wrong))
       }
       tookMs = await this.#agree(startedAt, untilPurged)
@@ -172,7 +176,7 @@ export class Checks {
       }
       for (const { id, status } of view.nodes) {
         if (status === 'up' && observations.every(({ life }) => life.id !== id))
-          wrong.push(`${id} is up, but has ended`)
+          wrong.push(`${id} ${HAS_ENDED}`)
       }
       return wrong.map((each) => `${member.name}: ${each}`)
     })
