@@ -22,7 +22,7 @@ function folderOfRun(): string {
   if (existing !== undefined) return existing
   // Inside `node_modules`, so that a bundle finds the optional packages of this repository.
   const folder = mkdtempSync(join(ROOT, 'node_modules', '.rollcall-test-'))
-  process.once('exit', () => rmSync(folder, { recursive: true, force: true }))
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }))
   return (process.env[FOLDER] = folder)
 }
 

@@ -33,12 +33,12 @@ const untilWay = (members: readonly Member[], way: string) =>
 
 /** Only the second member can dial, and only through a forwarded port. */
 async function oneWayPair(options: CreateRegistryOptions = { secret }, socketPort?: number) {
-  // Nothing listens there, so the nodes find no way around the forwarded port.
-  const common = { advertise: '127.0.0.1:1', ...options }
+  // Nothing listens at the advertised addresses, so the nodes find no way around the forwarded port.
+  // They differ, because a silent node counts as replaced if another one has its address.
   const own = await freePort()
-  const a = await startMember({ ...common, listen: `127.0.0.1:${own}` })
+  const a = await startMember({ ...options, advertise: '127.0.0.1:1', listen: `127.0.0.1:${own}` })
   const port = Object.assign(await forwardPort(own), socketPort && { socketPort })
-  const b = await startMember({ ...common, join: port.address })
+  const b = await startMember({ ...options, advertise: '127.0.0.1:2', join: port.address })
   await Promise.all([a.pubsub.whenReady(), b.pubsub.whenReady()])
   return { a, b, port, both: [a, b] }
 }
@@ -74,9 +74,9 @@ test.each([{ secret }, {}])(
       await untilWay(both, 'stream')
       await untilWay(both, 'socket')
     })
-    expect(both.flatMap(({ warnings }) => warnings.filter((line) => !line.includes('127.0.0.1:1')))).toEqual(
-      [],
-    )
+    expect(
+      both.flatMap(({ warnings }) => warnings.filter((line) => !/127\.0\.0\.1:[12]\b/.test(line))),
+    ).toEqual([])
   },
   60_000,
 )
