@@ -1,6 +1,7 @@
 import { getMaxListeners } from 'node:events'
 import { expect, test } from 'vitest'
 import { cluster, simulate } from '../../../src/testing/index.ts'
+import { pull } from '../operations/levers/lever-cluster.ts'
 import { ask, DOCS, KEYS, keysOf, reasonOf, take, TOLD_MS, withFleet, type Asked } from './fleet.ts'
 
 const heldKeys = (requests: Asked[]) => requests.flatMap(({ key, state }) => (state === 'held' ? key : []))
@@ -128,4 +129,19 @@ test('the abort reaches each of many listeners, and Node does not warn of their 
     for (let at = 0; at < 20; at++) hold.signal.addEventListener('abort', () => heard++)
     instanceOf(a).setState('unready')
     expect([heard, getMaxListeners(hold.signal)]).toEqual([20, 0])
+  }))
+
+test('under a lever shift, a new instance takes no key that a hung node may hold', () =>
+  withFleet(3, async ({ net, nodes: [a, , c], join }) => {
+    const d = await join('d')
+    a.registry.register({ ...DOCS, version: '2.0.0' })
+    pull(a, { kind: 'shift', service: 'Docs', version: '2.0.0', percent: 10 })
+    await net.run(2 * TOLD_MS)
+    const holds = await Promise.all(keysOf(c).map((key) => c.registry.hold(DOCS, key)))
+    c.stall(10_000)
+    d.registry.register({ ...DOCS, weight: 1e6 })
+    const requests = holds.map(({ key }) => ask(d, key, { wait: true }))
+    await net.run(20_000)
+    expect(holds).not.toEqual([])
+    expect(heldKeys(requests)).toEqual([])
   }))
