@@ -1,0 +1,42 @@
+import { expect, test } from 'vitest'
+import { ask, DOCS, keysOf, withFleet, type Asked, type Fleet } from './fleet.ts'
+
+const isOpen = ({ state, hold }: Asked) => state === 'held' && !hold.signal.aborted
+
+/**
+ * `d` starts an instance, and `b` dies `crashMs` later. `a` hears of `d` only after `delayMs`. Both ask for the keys of `b`.
+ * Returns a function that lists the distinct numbers of holders of those keys.
+ */
+async function crashAfterStart({ net, nodes: [a, b], join }: Fleet, delayMs: number, crashMs: number) {
+  const d = await join('d')
+  await net.run(10_000)
+  const keys = keysOf(b)
+  net.setFaults(a, d, { delayMs: [delayMs, delayMs] })
+  net.setFaults(b, a, { gossipLoss: 1 })
+  d.registry.register({ ...DOCS, weight: 1e6 })
+  const requests = keys.map((key) => [a, d].map((node) => ask(node, key, { wait: true })))
+  await net.run(crashMs)
+  b.crash()
+  return () => [...new Set(requests.map((pair) => pair.filter(isOpen).length))]
+}
+
+test.each([30, 100, 210])(
+  'with a delay of 150 ms, a crash %i ms after a start gives no key two holders',
+  (crashMs) =>
+    withFleet(2, async (fleet) => {
+      const holders = await crashAfterStart(fleet, 150, crashMs)
+      for (let ms = 0; ms < 2_000; ms += 10) {
+        await fleet.net.run(10)
+        expect(holders()).not.toContain(2)
+      }
+      expect(holders()).toEqual([1])
+    }),
+)
+
+// This is the exception to H1 in the protocol: until then, the keys have two holders.
+test('with a delay of 400 ms, each key has one holder once the claims have met', () =>
+  withFleet(2, async (fleet) => {
+    const holders = await crashAfterStart(fleet, 400, 300)
+    await fleet.net.run(500)
+    expect(holders()).toEqual([1])
+  }))
