@@ -1,2 +1,2 @@
 /** Version of this library, as its package says. */
-export const LIBRARY_VERSION = '0.13.0'
+export const LIBRARY_VERSION = '0.14.0'

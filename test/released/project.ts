@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { madeOnce } from '../support/bundled.ts'
 
-export const LAST_RELEASE = 'e1b91f65'
+export const LAST_RELEASE = '65b753bb'
 
 const run = promisify(execFile)
 
