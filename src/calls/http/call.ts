@@ -13,7 +13,7 @@ import type { CallOptions, Instance, ServiceRef } from '../../registry/api/types
 import { CALL_CHANNELS, CallError, type Attempt, type AttemptEnd, type CallEvent } from './attempts.ts'
 import { callOptionsFor, totalMs } from './declared-options.ts'
 import type { OneService } from './one-service.ts'
-import type { CallPlan } from './options.ts'
+import { followsOwner, type CallPlan } from './options.ts'
 import type { QueueCutoff } from './queue-cutoff.ts'
 import { retryAfterMs } from './retry-after.ts'
 import type { RetryBudget } from './retry-budget.ts'
@@ -35,6 +35,8 @@ export interface CallRequest extends Pick<CallEvent, 'method' | 'path' | 'header
   readonly plan: CallPlan
   /** Whether an instance may get the request although another one got it before. */
   readonly isRepeatable: boolean
+  /** Whether its body can be sent only once. */
+  readonly isStreamed: boolean
   /** Whether its body is a stream or long, and so takes any time. Then only `deadlineMs` limits the whole call. */
   readonly isUpload: boolean
 }
@@ -75,6 +77,12 @@ const MAX_FAILOVERS = 5
 
 /** The pauses after which a waiting call connects again to an instance that it could not reach. */
 const REDIAL_MS = { first: 200, most: 2_000 }
+
+/**
+ * The pauses before a call that got 421 looks for the owner of its key again, ms. News of a handover is sent at once, so the first
+ * one is usually enough. `fetch` makes a second call, and the two together have three repeats as well.
+ */
+const OWNER_PAUSES_MS = { own: [50, 100, 200], ofFetch: [150] }
 
 const NONE: readonly string[] = []
 
@@ -345,6 +353,7 @@ export class Call {
       // The failure is reported now, because a caller that never reads the body would never end the call.
       if (isUnavailable(status)) running.pick.report('error')
     } else running.pick.endTrial?.(status >= 400 && status <= 499)
+    if (status === 421) return this.#seekOwner()
     if (status < 429 || !this.#request.isRepeatable) return undefined
     const askedMs = retryAfterMs(retryAfter, this.#context.clock.wallNow())
     if (!isUnavailable(status) && (status !== 429 || askedMs === undefined)) return undefined
@@ -353,6 +362,16 @@ export class Call {
     // even if it goes elsewhere.
     const pauseMs = this.#takeRetry(running, status === 429 ? askedMs : 0)
     if (pauseMs !== undefined) this.#endAttempt('answered')
+    return pauseMs
+  }
+
+  /** The instance has not acted on the request (RFC 9110, section 15.5.20), so its method and the option `retry` do not matter. */
+  #seekOwner(): number | undefined {
+    const { plan, isStreamed } = this.#request
+    const pauseMs = OWNER_PAUSES_MS[plan.isOfFetch === true ? 'ofFetch' : 'own'][this.#retries]
+    if (!followsOwner(plan) || isStreamed || pauseMs === undefined || !this.#admitsRetry(pauseMs))
+      return undefined
+    this.#endAttempt('answered')
     return pauseMs
   }
 
@@ -445,10 +464,15 @@ export class Call {
     const askedMs = Math.ceil(this.#askedUntil - this.#now)
     const ownMs = Math.max(retry.afterMs, leastMs)
     const pauseMs = askedMs > ownMs && this.#findUntried() === undefined ? askedMs : ownMs
-    if (pauseMs >= this.#leftMs || !this.#context.budgetOf(this.#event.service).takeRetry(this.#now))
-      return undefined
-    this.#retries++
-    return pauseMs
+    return this.#admitsRetry(pauseMs) ? pauseMs : undefined
+  }
+
+  /** Counts a retry after this pause, if the deadline and the budget allow it. */
+  #admitsRetry(pauseMs: number): boolean {
+    const isAdmitted =
+      pauseMs < this.#leftMs && this.#context.budgetOf(this.#event.service).takeRetry(this.#now)
+    if (isAdmitted) this.#retries++
+    return isAdmitted
   }
 
   #endAttempt(why: AttemptEnd, error?: Error): void {

@@ -16,7 +16,7 @@ import {
 } from './exchange.ts'
 import { nonEmptyPath } from './links.ts'
 import type { OneService } from './one-service.ts'
-import type { CallPlan, ResolvedCallerOptions } from './options.ts'
+import { followsOwner, type CallPlan, type ResolvedCallerOptions } from './options.ts'
 import { Pools } from './pools.ts'
 import { QueueCutoff } from './queue-cutoff.ts'
 import { RetryBudget } from './retry-budget.ts'
@@ -121,7 +121,8 @@ export class Caller {
     const path = nonEmptyPath(request.path)
     const isIdempotent = plan.idempotent ?? request.idempotent ?? isIdempotentMethod(method)
     const isOnce = isStream(body) || isIterator(body)
-    const replayedBytes = isOnce && isIdempotent ? lengthOfShortFetchBody(request) : undefined
+    const replayedBytes =
+      isOnce && (isIdempotent || followsOwner(plan)) ? lengthOfShortFetchBody(request) : undefined
     const isStreamed = isOnce && replayedBytes === undefined
     const isRepeatable = isIdempotent && !isStreamed
     const call = new Call(this.#context, {
@@ -132,6 +133,7 @@ export class Caller {
       path,
       headers,
       isRepeatable,
+      isStreamed,
       isUpload: isStreamed || isLong(body),
     })
     const exchange = new Exchange(call, this.#parts, request, handler)

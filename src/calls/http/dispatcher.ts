@@ -72,7 +72,10 @@ export class ServiceDispatcher extends Base {
       'dispatcher' in options ? ({ ...options, dispatcher: undefined } as never) : options,
     )
     const modern = modernHandler(handler)
-    return this.route.send(request, modern) !== undefined || this.otherHosts.dispatch(request, modern)
+    // The Fetch standard adds this header unless the program sets one. A `fetch` that is not recognised only repeats more often.
+    const isOfFetch = Reflect.get(request.headers ?? {}, 'accept-language') === '*'
+    const exchange = isOfFetch ? this.route.sendOfFetch(request, modern) : this.route.send(request, modern)
+    return exchange !== undefined || this.otherHosts.dispatch(request, modern)
   }
 
   /** Refuses new calls, waits for the running ones, and closes the connections to all instances. Requests to other hosts go on. */

@@ -1,3 +1,4 @@
+import { isAgreed } from '../../registry/balance/balancer.ts'
 import { isIP } from 'node:net'
 import type { Pool } from 'undici'
 import { FIELD_FAULTS, numberFault } from '../../registry/definition/validation.ts'
@@ -69,7 +70,13 @@ export interface CallPlan extends Pick<RequestOptions, (typeof CALL_FIELDS)[numb
   readonly basePath?: string
   /** When `deadlineMs` ends, on the clock of the registry. Redirects share it. Default: it begins with the request. */
   readonly deadlineAt?: number
+  /** The request comes from a real `fetch`, which itself sends it again after a 421. */
+  readonly isOfFetch?: boolean
 }
+
+/** Whether an instance answers 421 to say that the key of the call has another owner. */
+export const followsOwner = ({ lookup }: CallPlan): boolean =>
+  lookup?.balance !== undefined && isAgreed(lookup.balance)
 
 export interface ResolvedCallerOptions {
   readonly retryBudget: number

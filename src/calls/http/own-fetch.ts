@@ -6,6 +6,7 @@ import { nameOf } from '../../registry/lookup/query.ts'
 import { lateError } from './attempts.ts'
 import { isStream } from './exchange.ts'
 import { Incoming, MAX_UNREAD_BYTES, type Head } from './incoming.ts'
+import { followsOwner } from './options.ts'
 import { closedIf, outgoingOf, without, type Outgoing } from './outgoing.ts'
 import { bodyFrom, bodyOf, codingsIn, MAX_CODINGS, responseOf } from './response.ts'
 import type { Route } from './route.ts'
@@ -45,7 +46,9 @@ export async function ownFetch(route: Route, first: URL, init: RequestInit): Pro
     const { status, statusText, headers } = answer.head
     const isRedirect =
       REDIRECTS.includes(status) && redirect !== 'manual' && (redirect === 'error' || 'location' in headers)
-    const isMisdirected: boolean = status === 421 && mayRepeat && !isStream(request.body)
+    // With the balance `owner`, the call has made the repeats.
+    const isMisdirected: boolean =
+      status === 421 && mayRepeat && !isStream(request.body) && !followsOwner(route.plan)
     if (!isRedirect && !isMisdirected && status !== 407)
       return answer.toResponse({
         type: url.origin === first.origin ? 'basic' : 'cors',

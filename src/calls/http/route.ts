@@ -9,7 +9,7 @@ import type { Caller } from './caller.ts'
 import type { CallHandler, Exchange, HttpRequest } from './exchange.ts'
 import type { FailureTracer } from './failure-tracer.ts'
 import { HostNames } from './host-names.ts'
-import type { CallPlan } from './options.ts'
+import { followsOwner, type CallPlan } from './options.ts'
 
 /** What all calls of one client or dispatcher share. */
 export interface ClientParts {
@@ -62,17 +62,26 @@ export class Route {
   }
 
   /** Undefined if the request is for another host. A client for one service throws a `CallError` then. */
-  send(request: HttpRequest, handler: CallHandler): Exchange | undefined {
+  send(request: HttpRequest, handler: CallHandler, plan: CallPlan = this.plan): Exchange | undefined {
     const { origin = '' } = request
     const find = (): ServiceRef | undefined =>
       this.serviceAt(typeof origin === 'string' ? origin : origin.origin)
     const service = find()
     const exchange =
-      service === undefined ? undefined : this.#parts.caller.send(service, this.plan, request, handler, find)
+      service === undefined ? undefined : this.#parts.caller.send(service, plan, request, handler, find)
     if (this.failures !== undefined) this.failures.last = exchange
     if (exchange !== undefined || !this.#parts.isBound) return exchange
     const problem = `was redirected to ${printValue(String(origin))}, but a client sends only to its service. With redirect: 'manual', it returns the redirect`
     throw new CallError('ROLLCALL_CALL_FAILED', nameOf(this.service ?? ''), problem, [])
+  }
+
+  /** Like `send`, for the request of a real `fetch`. */
+  sendOfFetch(request: HttpRequest, handler: CallHandler): Exchange | undefined {
+    return this.send(
+      request,
+      handler,
+      followsOwner(this.plan) ? { ...this.plan, isOfFetch: true } : this.plan,
+    )
   }
 
   /** Throws `ROLLCALL_INVALID_ARGUMENT` if two services fit. */

@@ -21,3 +21,23 @@ test('with the balance owner and no keyHeader, the key is the address of the cli
   for (let count = 0; count < 4; count++) await send('GET /')
   expect(new Set(servers.map(({ requests }) => requests.length))).toEqual(new Set([0, 4]))
 })
+
+test.each([
+  ['GET /', 'Host: x', '', 200],
+  ['POST /', 'Host: x\nContent-Length: 0', '', 200],
+  ['POST /', 'Host: x\nContent-Length: 2', 'ab', 421],
+  ['PUT /', 'Host: x\nContent-Length: 2', 'ab', 421],
+])(
+  'after a 421, the proxy repeats %s with the headers %j only without a body',
+  async (line, headers, body, status) => {
+    const statuses = [421, 421, 421, 200]
+    const { open } = await proxyTo([(_, response) => response.writeHead(statuses.shift()!).end()], {
+      routes: [{ service: 'Web', balance: 'owner' }],
+    })
+    const client = await open(
+      `${line} HTTP/1.1\n${headers}\nAccept-Language: *\nConnection: close\n\n${body}`,
+    )
+    expect(await client.all()).toMatch(new RegExp(`^HTTP\\S+ ${status}`))
+    expect(statuses).toHaveLength(status === 200 ? 0 : 3)
+  },
+)
