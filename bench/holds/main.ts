@@ -83,7 +83,9 @@ try {
   for (const node of nodes) await node.ask('register')
   await settle()
   await first.ask('chooseKeys', CYCLES)
+  const [owns = []] = await inTurns([first], (node) => node.ask('owns'), TURNS)
   const rows = [
+    ['`owns`', formatTime(medianOf(owns, (ms) => ms)), '–'],
     ['take and release a free key', ...(await freeKeys(1, redis?.port))],
     [`… ${AT_ONCE} at once, each`, ...(await freeKeys(AT_ONCE, redis?.port))],
   ]

@@ -57,6 +57,15 @@ const commands = {
     return tookMs
   },
 
+  /** Returns the time of one call of `owns`, for keys of this node. */
+  owns(): number {
+    const [rounds, startedAt] = [20, monotonicNow()]
+    for (let round = 0; round < rounds; round++)
+      for (const key of keys)
+        if (!registry.owns('Docs', undefined, { key })) throw new Error(`${key} is not owned`)
+    return (monotonicNow() - startedAt) / (rounds * keys.length)
+  },
+
   register: (): void => void (instance = registry.register(DOCS)),
   unregister: (): void => instance.unregister(),
 

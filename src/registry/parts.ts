@@ -108,6 +108,8 @@ export class RegistryParts {
       },
       probed: (instance, run) => outlet.dispatch('service_probed', { instance, run }),
       failed: (instance, run) => outlet.dispatch('service_unhealthy', { instance, run }),
+      takeSample: (service, ref) => this.holds.takeSample(service, ref),
+      areKeysPinned: (service) => this.holds.areKeysPinned(service),
     }))
 
     this.lifecycle = new Lifecycle({
@@ -160,6 +162,7 @@ export class RegistryParts {
     })
     // Whatever a listener asks agrees with its event, because the announcer is the last.
     this.line.start([this.journal, this.unavailable, this.lookups, this.holds, this.watches, this.announcer])
+    this.lookups.majority.start()
     this.holds.start()
     this.#audit.start()
     this.levers.start()
@@ -175,6 +178,7 @@ export class RegistryParts {
     this.levers.stop()
     this.doctor.close()
     this.#unfollow()
+    this.lookups.majority.stop()
     this.journal.stop()
     this.unavailable.clear()
     this.log.stop()

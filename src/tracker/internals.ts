@@ -20,7 +20,7 @@ export interface TrackerInternals {
   readonly ticks: SharedTicks
   readonly options: Pick<
     ResolvedTrackerOptions,
-    'broadcastPeriodMs' | 'downPeriodMs' | 'maxMetaBytes' | 'maxKeyBytes'
+    'broadcastPeriodMs' | 'downPeriodMs' | 'permdownPeriodMs' | 'maxMetaBytes' | 'maxKeyBytes'
   >
   readonly transport: NetworkFacts & Pick<AccessControl, 'accessFingerprints'>
   readonly progress: Progress

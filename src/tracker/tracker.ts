@@ -87,12 +87,13 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   }
 
   #createInternals(): TrackerInternals {
-    const { clock, broadcastPeriodMs, downPeriodMs, maxMetaBytes, maxKeyBytes } = this.#options
+    const { clock, broadcastPeriodMs, downPeriodMs, permdownPeriodMs, maxMetaBytes, maxKeyBytes } =
+      this.#options
     const { ticks, progress, views, catchingUp, thaw, stalled, known, pubsub } = this.#engine
     return {
       clock,
       ticks,
-      options: { broadcastPeriodMs, downPeriodMs, maxMetaBytes, maxKeyBytes },
+      options: { broadcastPeriodMs, downPeriodMs, permdownPeriodMs, maxMetaBytes, maxKeyBytes },
       transport: this.#options.transport,
       progress,
       views,

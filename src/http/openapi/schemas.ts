@@ -142,8 +142,9 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
       reason: oneOf(...EXPLAIN_REASONS),
       text,
       heldSince: { type: 'number', description: 'Since when it holds the given key, in ms since the epoch.' },
+      heldKeys: count,
     },
-    ['instance', 'heldSince'],
+    ['instance', 'heldSince', 'heldKeys'],
   ),
   Registration: object({ id: text, leaseMs: ms, instance: ref('Instance') }),
   RegistrationBody: {

@@ -19,7 +19,18 @@ export interface Instances {
   /** Of the ready nodes that can hold keys. */
   readonly terms: ReadonlyMap<NodeId, string>
   readonly ownLevers: readonly OwnLever[]
+  /** The refs of the instances of this node that are within their `observeMs`. */
+  readonly observed: readonly number[]
 }
+
+/** What keeps a key from being taken. The numbers are those of the rules of `Agreement`. */
+export type Awaited =
+  /** 1, and the first moment of 3. It ends by itself. */
+  | { readonly is: 'first answers' }
+  /** 2: this node knows an instance that is unknown here. 3: it has not answered. */
+  | { readonly is: 'news' | 'answer'; readonly node: NodeId }
+
+const FIRST_ANSWERS: Awaited = { is: 'first answers' }
 
 /** At the start of a spell, every rival delays all keys for so long. One that has not answered by then may hang, ms. */
 const ANSWER_MS = 200
@@ -36,8 +47,10 @@ const ANSWER_MS = 200
  * 3. while a rival could have taken it, because no instance in the roster of that rival comes before it for this key
  */
 export class Agreement {
-  /** Changes whenever `allows` may give other answers. */
+  /** Changes whenever `awaited` may give other answers. */
   summary = ''
+  /** The other nodes that agree with this one, and are sure. */
+  sureNodes: readonly NodeId[] = []
   /** When to call `review` again if nothing happens, by `clock.now()`. */
   dueAt = Infinity
   readonly #parts: AgreementParts
@@ -47,12 +60,14 @@ export class Agreement {
   #terms: string | undefined
   #spell = 0
   #spellBeganAt = 0
+  #spellWallMs = 0
   #isSure = false
   #published: Roster | undefined
   /** The present stamps, and past ones that a roster still has. */
   #known = new Set<string>()
-  /** For each rival, whether it could have taken a key. Undefined: all keys wait. */
-  #rivals: readonly ((key: string) => boolean)[] | undefined
+  /** What all keys wait for. */
+  #awaitedByAll: Awaited | undefined = FIRST_ANSWERS
+  #rivals: readonly { readonly node: NodeId; readonly couldTake: (key: string) => boolean }[] = []
 
   constructor(parts: AgreementParts, name: string, monitor: Monitor, onSynced: () => void) {
     this.#parts = parts
@@ -61,8 +76,11 @@ export class Agreement {
     this.#onSynced = onSynced
   }
 
-  allows(key: string): boolean {
-    return this.#rivals?.some((couldTake) => couldTake(key)) === false
+  /** Undefined: this node may take the key. */
+  awaited(key: string): Awaited | undefined {
+    if (this.#awaitedByAll !== undefined) return this.#awaitedByAll
+    const rival = this.#rivals.find(({ couldTake }) => couldTake(key))
+    return rival && { is: 'answer', node: rival.node }
   }
 
   /**
@@ -84,36 +102,52 @@ export class Agreement {
     const sets = new Map<string, ReadonlySet<string>>()
     const listOf = ({ stamps: text }: Roster): ReadonlySet<string> =>
       sets.getOrInsertComputed(text, () => new Set(text.split(' ')))
-    const rivals: NodeId[] = []
+    const [rivals, sureNodes]: [NodeId[], NodeId[]] = [[], []]
     for (const node of instances.nodes) {
       if (node === tracker.id) continue
       const roster = rosters.get(node)
       const list = roster && listOf(roster)
-      if (own !== undefined && list?.has(own) === true && list.has(stamps.get(node) ?? ''))
-        this.#isSure ||= roster?.state === 'sure'
-      else if (stamps.has(node) && roster?.state !== 'out') rivals.push(node)
+      if (own !== undefined && list?.has(own) === true && list.has(stamps.get(node) ?? '')) {
+        if (roster?.state === 'sure') sureNodes.push(node)
+      } else if (stamps.has(node) && roster?.state !== 'out') rivals.push(node)
     }
+    this.sureNodes = sureNodes
+    this.#isSure ||= sureNodes.length > 0
 
     const lists = [...sets.values()]
     const past = takesKeys ? [...this.#known].filter((stamp) => lists.some((list) => list.has(stamp))) : []
     this.#known = new Set([...stamps.values(), ...past])
-    const lacksNews = lists.some((list) => list.has(own ?? '') && !list.isSubsetOf(this.#known))
+    const news = lists.find((list) => list.has(own ?? '') && !list.isSubsetOf(this.#known))
+    const informed = news && rosters.entries().find(([, roster]) => sets.get(roster.stamps) === news)?.[0]
     const answersAt = this.#spellBeganAt + ANSWER_MS
     const awaitsAnswers = rivals.length > 0 && clock.now() < answersAt
     this.dueAt = awaitsAnswers ? answersAt : Infinity
-    ;[this.#rivals, this.summary] = [undefined, '']
+    this.#awaitedByAll = informed === undefined ? FIRST_ANSWERS : { is: 'news', node: informed }
+    this.summary = informed ?? ''
 
     const state = own === undefined ? 'out' : this.#isSure ? 'sure' : 'new'
     const listed = [...stamps.values()].sort().join(' ')
-    this.#publish({ spell: this.#spell, state, stamps: listed, levers: instances.ownLevers })
-    if (state !== 'sure' || lacksNews || awaitsAnswers) return
+    const { ownLevers: levers, observed } = instances
+    const since = this.#spellWallMs
+    this.#publish({
+      spell: this.#spell,
+      state,
+      stamps: listed,
+      levers,
+      since,
+      ...(observed.length > 0 && { observed }),
+    })
+    if (state !== 'sure' || news !== undefined || awaitsAnswers) return
+    this.#awaitedByAll = undefined
     this.summary = [own, ...rivals.map((node) => `${node} ${rosters.get(node)?.stamps ?? ''}`)].join()
     this.#rivals = rivals.map((rival) => {
       const roster = rosters.get(rival)
       const isListed = (node: NodeId): boolean =>
         roster === undefined ? node !== tracker.id : listOf(roster).has(stamps.get(node) ?? '')
       let map: KeyMap | undefined
-      return (key) => (map ??= this.#mapOf(rival, instances, isListed)).ownerOf(key)?.node === rival
+      const couldTake = (key: string): boolean =>
+        (map ??= this.#mapOf(rival, instances, isListed)).ownerOf(key)?.node === rival
+      return { node: rival, couldTake }
     })
   }
 
@@ -129,6 +163,7 @@ export class Agreement {
     const spell = ++this.#spell
     this.#terms = terms
     this.#spellBeganAt = this.#parts.clock.now()
+    this.#spellWallMs = this.#parts.clock.wallNow()
     this.#isSure = false
     if (terms === undefined) return
     void this.#parts.catchingUp.exchanged().then(() => {

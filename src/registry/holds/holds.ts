@@ -5,6 +5,7 @@ import { argumentError, checkOptions, isRecord } from '../../base/validation.ts'
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import { checkName as checkKey } from '../../tracker/arguments.ts'
+import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
 import type { CloseHook, Diff } from '../../tracker/types.ts'
 import type { Hold, HoldOptions } from '../api/holds.ts'
 import type { RegistryNode } from '../api/node.ts'
@@ -15,30 +16,38 @@ import type { Lifecycle } from '../lifecycle/lifecycle.ts'
 import { checkName, nameOf } from '../lookup/query.ts'
 import type { RegistryLog } from '../observers/registry-log.ts'
 import type { Registrations } from '../registration/registrations.ts'
-import { HOLD_TOPIC } from '../state/claims.ts'
+import { allClaims, HOLD_TOPIC } from '../state/claims.ts'
 import { changedNames, type Observer, type Step } from '../state/steps.ts'
 import { answer, type Request } from './requests.ts'
 import { ROSTER_TOPIC } from './rosters.ts'
 import { HAS_ENDED, notOwner, ServiceHolds, type ServiceHoldsParts } from './service-holds.ts'
+import { findUnevenKeys, type UnevenKeys } from './uneven-keys.ts'
 
-export interface HoldsParts extends ServiceHoldsParts, Pick<RegistryNode, 'options' | 'has' | 'closeHooks'> {
-  readonly log: Pick<RegistryLog, 'drainCut'>
+export interface HoldsParts
+  extends Omit<ServiceHoldsParts, 'observedOf'>, Pick<RegistryNode, 'options' | 'has' | 'closeHooks'> {
+  readonly log: ServiceHoldsParts['log'] & Pick<RegistryLog, 'drainCut'>
   readonly lifecycle: Lifecycle
   readonly registrations: Registrations
   /** How long `close` waits for the releases, ms. */
   readonly graceMs: () => number
 }
 
+const BOOLEAN = 'must be true or false'
+
 /**
  * The holds of this process. A node takes part in the holds of a service from its first `hold`, or from the first roster of
  * another node, for as long as it has an instance. So other services cost nothing.
  */
 export class Holds implements Observer {
-  readonly #parts: HoldsParts
+  readonly #parts: HoldsParts & ServiceHoldsParts
   readonly #services = new Map<string, ServiceHolds>()
+  /** The instances of this process that are within their `observeMs`. */
+  readonly #observed = new Set<{ readonly name: string; readonly ref: number }>()
 
   constructor(parts: HoldsParts) {
-    this.#parts = parts
+    const observedOf = (service: string): number[] =>
+      [...this.#observed].flatMap(({ name, ref }) => (name === service ? ref : []))
+    this.#parts = { ...parts, observedOf }
   }
 
   get services(): Iterable<Pick<ServiceHolds, 'name' | 'holds'>> {
@@ -51,7 +60,11 @@ export class Holds implements Observer {
 
   /** Call it after the line has begun to listen, so that `authorize` has judged each instance first. */
   start(): void {
-    this.#parts.tracker.on('diff', this.#receive)
+    const { tracker, majority, thaw, afterEvents } = this.#parts
+    const reviewAll = (): void => this.#services.forEach((service) => service.review(true))
+    tracker.on('diff', this.#receive)
+    majority.onChange = reviewAll
+    thaw.onLongPause = () => afterEvents(reviewAll)
   }
 
   /** See `registry.hold`. */
@@ -60,20 +73,42 @@ export class Holds implements Observer {
       const name = nameOf(toServiceRef(service))
       checkName('The name of the service', name)
       checkKey('The key', key, this.#parts.options.maxKeyBytes)
-      checkOptions(options, ['wait', 'signal'])
-      const { wait = false, signal }: HoldOptions = options
-      if (typeof wait !== 'boolean') throw argumentError('The option wait', wait, 'must be true or false')
+      checkOptions(options, ['wait', 'movable', 'signal'])
+      const { wait = false, movable = false, signal }: HoldOptions = options
+      if (typeof wait !== 'boolean') throw argumentError('The option wait', wait, BOOLEAN)
+      if (typeof movable !== 'boolean') throw argumentError('The option movable', movable, BOOLEAN)
       checkSignal(signal)
-      this.#parts.afterEvents(() => this.#request(name, { key, wait, signal, resolve, reject }))
+      this.#parts.afterEvents(() => this.#request(name, { key, wait, movable, signal, resolve, reject }))
     })
+  }
+
+  /** Lets only a sample of the movable keys move to an instance of this process. Returns a function that ends this. */
+  takeSample(name: string, ref: number): () => void {
+    const instance = { name, ref }
+    this.#observed.add(instance)
+    this.#reviewSoon(name)
+    return () => {
+      this.#observed.delete(instance)
+      this.#reviewSoon(name)
+    }
+  }
+
+  /** Whether other nodes hold keys of the service that cannot move here. */
+  areKeysPinned(name: string): boolean {
+    const { tracker } = this.#parts
+    return allClaims(tracker, name).some(({ node, isMovable }) => node !== tracker.id && !isMovable)
+  }
+
+  /** Cost: proportional to the holds of the cluster. */
+  unevenKeys(): UnevenKeys[] {
+    return findUnevenKeys(this.#parts)
   }
 
   /** Levers and `authorize` change instances without a diff. */
   observe(steps: readonly Step[]): void {
     if (this.#services.size === 0) return
     const others = steps.filter((step) => step.kind === 'services' && step.by !== 'owner')
-    for (const name of changedNames(others))
-      this.#parts.afterEvents(() => this.#services.get(name)?.review(true))
+    for (const name of changedNames(others)) this.#reviewSoon(name)
   }
 
   /** Aborts all holds. While some are still open, their instances drain, so that calls go to the next owners. Idempotent. */
@@ -85,6 +120,10 @@ export class Holds implements Observer {
       const service = this.#services.get(each.instance.name)
       if (service?.hasOpen === true) void each.drainUntil(service.finish())
     }
+  }
+
+  #reviewSoon(name: string): void {
+    this.#parts.afterEvents(() => this.#services.get(name)?.review(true))
   }
 
   #request(name: string, request: Request): void {
@@ -121,7 +160,8 @@ export class Holds implements Observer {
     if (this.#services.size === 0 && tracker.count(ROSTER_TOPIC) === 0) return
     /** By service: whether its instances have changed. */
     const changed = new Map<string, boolean>()
-    for (const entries of [joins, leaves, updates.map(({ entry }) => entry)]) {
+    const updated = updates.map(({ entry }) => entry)
+    for (const entries of [joins, leaves, updated]) {
       for (const { topic, key } of entries)
         if (topic === SERVICE_TOPIC) changed.set(key, true)
         else if (topic === ROSTER_TOPIC) changed.getOrInsert(key, false)
@@ -131,12 +171,29 @@ export class Holds implements Observer {
       if (service !== undefined) service.review(rereads)
       else if (has(ROSTER_TOPIC, name) && !tracker.closed) this.#join(name)
     }
-    if (node !== tracker.id) joins.forEach(this.#reviewClaim)
-    leaves.forEach(this.#reviewClaim)
+    if (node !== tracker.id) this.#meet(joins)
+    for (const entry of [...leaves, ...updated]) this.#serviceOf(entry)?.reviewKey(entry.key)
   }
 
-  readonly #reviewClaim = ({ topic, key, meta }: Entry<Json>): void => {
-    if (topic === HOLD_TOPIC && isRecord(meta)) this.#services.get(meta['service'] as string)?.reviewKey(key)
+  /**
+   * A node that comes up may have just woken from a pause, and may answer a probe before it has marked its claims as ending. So
+   * its claims evict a holder only after another sync.
+   */
+  #meet(joins: readonly Entry<Json>[]): void {
+    const { catchingUp, afterEvents } = this.#parts
+    const contested: Entry<Json>[] = []
+    for (const entry of joins)
+      if (this.#serviceOf(entry)?.reviewKey(entry.key) === 'held') contested.push(entry)
+    if (contested.length === 0) return
+    const settle = (): void => contested.forEach((entry) => this.#serviceOf(entry)?.yieldIfYounger(entry.key))
+    if (joins.some(({ topic }) => topic === NODE_TOPIC))
+      void catchingUp.exchanged().then(() => afterEvents(settle))
+    else settle()
+  }
+
+  /** Undefined unless the entry is a claim in a service of this node. */
+  #serviceOf({ topic, meta }: Entry<Json>): ServiceHolds | undefined {
+    return topic === HOLD_TOPIC && isRecord(meta) ? this.#services.get(meta['service'] as string) : undefined
   }
 
   readonly #beforeGoodbye: CloseHook = () => {

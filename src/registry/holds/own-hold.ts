@@ -8,23 +8,35 @@ export interface Notice {
   readonly at: number
 }
 
+/** The service of a hold. */
+export interface HoldHost {
+  readonly release: (hold: OwnHold) => void
+  /** Aborts the hold if a timer that is overdue would. */
+  readonly check: (hold: OwnHold) => void
+}
+
 /** A hold of this process. */
 export class OwnHold implements Hold {
   readonly key: string
   readonly release: () => void
   /** The ref of its instance. */
   readonly ref: number
+  readonly isMovable: boolean
+  readonly #host: HoldHost
   #notice: Notice | undefined
   /** It is made on demand, because that takes longer than taking a key. */
   #controller: AbortController | undefined
 
-  constructor(key: string, ref: number, onRelease: (hold: OwnHold) => void) {
+  constructor(key: string, ref: number, isMovable: boolean, host: HoldHost) {
     this.key = key
     this.ref = ref
-    this.release = () => onRelease(this)
+    this.isMovable = isMovable
+    this.#host = host
+    this.release = () => host.release(this)
   }
 
   get signal(): AbortSignal {
+    if (this.#notice === undefined) this.#host.check(this)
     if (this.#controller === undefined) {
       this.#controller = new AbortController()
       // Each client of a document may listen.
@@ -38,9 +50,9 @@ export class OwnHold implements Hold {
     return this.#notice
   }
 
-  /** Only the first notice counts. Listeners of the program run inside it. */
+  /** Call it once. Listeners of the program run inside it. */
   abort(notice: Notice): void {
-    this.#notice ??= notice
+    this.#notice = notice
     this.#controller?.abort(notice.reason)
   }
 

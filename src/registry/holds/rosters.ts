@@ -20,6 +20,10 @@ export type Roster = {
   /** The stamps of the ready nodes that it knows, sorted and joined by spaces. */
   readonly stamps: string
   readonly levers: readonly OwnLever[]
+  /** The refs of its instances that are within their `observeMs`. Missing if there are none. */
+  readonly observed?: readonly number[]
+  /** When the spell began, ms since the epoch. */
+  readonly since?: number
 }
 
 /**
@@ -51,7 +55,9 @@ const isRoster = (meta: unknown): meta is Roster =>
   typeof meta['spell'] === 'number' &&
   typeof meta['stamps'] === 'string' &&
   Array.isArray(meta['levers']) &&
-  meta['levers'].every(isOwnLever)
+  meta['levers'].every(isOwnLever) &&
+  Array.isArray(meta['observed'] ?? []) &&
+  typeof (meta['since'] ?? 0) === 'number'
 
 /** Versions of the library that write no roster, and hold no keys. */
 const WITHOUT_HOLDS = /^0\.(?:\d|1[0-2])\./

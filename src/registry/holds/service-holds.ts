@@ -2,22 +2,24 @@ import { ChurnMap } from '../../base/churn-map.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { Lost, Participant } from '../../base/stop/participant.ts'
 import { printValue } from '../../base/validation.ts'
-import type { NodeId } from '../../core/frame.ts'
+import type { JsonObject } from '../../core/json.ts'
 import { Monitor } from '../../tracker/monitors/monitor.ts'
 import type { RegistryNode } from '../api/node.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
+import type { RegistryLog } from '../observers/registry-log.ts'
 import { HOLD_TOPIC } from '../state/claims.ts'
-import { OwnHold } from './own-hold.ts'
-import { Requests, type Verdict } from './requests.ts'
+import { LongWaits } from './long-waits.ts'
+import { Moves } from './moves.ts'
+import { OwnHold, type HoldHost } from './own-hold.ts'
+import { NONE_READY, OBSTACLES, Reasons } from './reasons.ts'
+import { Requests, type Request, type Verdict } from './requests.ts'
 import { Standing, type StandingParts } from './standing.ts'
 
-export type ServiceHoldsParts = StandingParts & Pick<RegistryNode, 'afterEvents'>
+export interface ServiceHoldsParts extends StandingParts, Pick<RegistryNode, 'afterEvents'> {
+  readonly log: Pick<RegistryLog, 'holdWaits' | 'keysGivenUp'>
+}
 
-const PENDING: Verdict = { is: 'pending' }
-const OBSTACLES = {
-  minority: 'this node has heard fewer than half of the nodes of the service for half of downPeriodMs',
-  partial: 'this node has no room for the entries of another node of the service (maxReplicaBytes)',
-} as const
+const IN_LINE: Verdict = { is: 'in line' }
 
 export const notOwner = (service: string, key: string, why: string): RollcallError =>
   new RollcallError('ROLLCALL_NOT_OWNER', `cannot hold ${printValue(key)} of ${printValue(service)}: ${why}`)
@@ -32,6 +34,9 @@ export class ServiceHolds implements Participant {
   readonly #onUnused: () => void
   readonly #monitor = new Monitor()
   readonly #standing: Standing
+  readonly #reasons: Reasons
+  readonly #moves: Moves
+  readonly #longWaits: LongWaits
   readonly #holds = new ChurnMap<string, OwnHold>()
   /** The refs of the instances that may have open holds. */
   #refs: ReadonlySet<number> = new Set()
@@ -46,7 +51,12 @@ export class ServiceHolds implements Participant {
     this.#standing = new Standing(parts, name, this.#monitor, () =>
       parts.afterEvents(() => this.review(true)),
     )
-    this.requests = new Requests(parts, (key) => this.#decide(key))
+    this.#reasons = new Reasons(parts, name, this.#standing)
+    this.#moves = new Moves(parts, this, this.#standing, (hold, { node }) =>
+      this.#abort([hold], `it moves to ${this.#reasons.nameOf(node)}`),
+    )
+    this.#longWaits = new LongWaits(parts, name)
+    this.requests = new Requests(parts, this.#longWaits, (request) => this.#decide(request))
   }
 
   get holds(): readonly OwnHold[] {
@@ -64,29 +74,37 @@ export class ServiceHolds implements Participant {
     const { ownStates, obstacle, map } = standing
     const isOpen = ownStates.some((state) => state !== 'draining')
     this.#phase = isOpen ? 'open' : ownStates.length > 0 ? 'draining' : 'unregistered'
-    const own = obstacle === 'minority' ? [] : map.byNode.get(this.#parts.tracker.id)
+    const isLost = obstacle === 'minority' || obstacle === 'paused'
+    if (obstacle === 'paused' && this.hasOpen) this.#parts.log.keysGivenUp(this.name, () => OBSTACLES.paused)
+    const own = isLost ? [] : map.byNode.get(this.#parts.tracker.id)
     const [before, refs] = [this.#refs, new Set(own?.map(({ ref }) => ref))]
     this.#refs = refs
     if (!refs.isSupersetOf(before)) {
-      const why = obstacle === 'minority' ? OBSTACLES.minority : 'its instance is not ready any more'
+      const why = isLost ? this.#reasons.ofObstacle(obstacle) : 'its instance is not ready any more'
       this.#abort(
         this.holds.filter(({ ref }) => !refs.has(ref)),
         why,
       )
     }
     this.requests.reviewAll()
+    this.#moves.reviewSoon()
     this.#leaveIfUnused()
   }
 
-  /** A claim to this key has come or gone. Call it in the event queue of the tracker. */
-  reviewKey(key: string): void {
-    const { tracker, index } = this.#parts
-    const hold = this.#holds.get(key)
-    const winner = hold && index.claimsOf(this.name, key)[0]
-    if (hold !== undefined && winner !== undefined && winner.node !== tracker.id)
-      this.#abort([hold], `${this.#nameOf(winner.node)} has held it for longer`)
+  /** A claim to this key has come, changed or gone. Call it in the event queue of the tracker. */
+  reviewKey(key: string): 'held' | 'not held' {
     this.requests.review(key)
     this.#leaveIfUnused()
+    return this.#holds.has(key) ? 'held' : 'not held'
+  }
+
+  /** Aborts the hold of this key, if another holder that was not told to end has held it for longer. */
+  yieldIfYounger(key: string): void {
+    const { tracker, index } = this.#parts
+    const hold = this.#holds.get(key)
+    const [winner] = index.claimsOf(this.name, key)
+    if (hold !== undefined && winner !== undefined && winner.node !== tracker.id)
+      this.#abort([hold], `${this.#reasons.nameOf(winner.node)} has held it for longer`)
   }
 
   /** Answers all requests, and aborts all holds, which can still be released. */
@@ -94,6 +112,8 @@ export class ServiceHolds implements Participant {
     if (this.#phase === 'closed') return
     this.#phase = 'closed'
     this.#standing.stop()
+    this.#moves.stop()
+    this.#longWaits.stop()
     this.requests.reviewAll()
     this.#abort(this.holds, 'the registry closes')
   }
@@ -110,45 +130,65 @@ export class ServiceHolds implements Participant {
     return { holds }
   }
 
-  #decide(key: string): Verdict {
+  #decide({ key, movable }: Request): Verdict {
     const { tracker, index } = this.#parts
-    const refuse = (is: 'ended' | 'elsewhere', why: string): Verdict => ({
-      is,
+    const elsewhere = (why: string, cause?: string): Verdict => ({
+      is: 'elsewhere',
       error: () => notOwner(this.name, key, why),
+      cause,
     })
-    if (this.#phase !== 'open' || tracker.closed) return refuse('ended', HAS_ENDED)
+    if (this.#phase !== 'open' || tracker.closed)
+      return { is: 'ended', error: () => notOwner(this.name, key, HAS_ENDED) }
     this.#standing.noticePause()
     const { obstacle, map, failure, agreement } = this.#standing
-    if (obstacle !== undefined)
-      return obstacle === 'behind' ? PENDING : refuse('elsewhere', OBSTACLES[obstacle])
+    if (obstacle === 'paused' || obstacle === 'behind') return { is: 'pending', cause: OBSTACLES.behind }
+    if (obstacle === 'partial') return elsewhere(OBSTACLES.partial, OBSTACLES.partial)
+    // `Majority` logs this one.
+    if (obstacle === 'minority')
+      return { is: 'elsewhere', error: () => notOwner(this.name, key, this.#reasons.ofObstacle(obstacle)) }
 
     const claims = index.claimsOf(this.name, key)
-    const holder = claims.find(({ instance }) => map.ready.has(instance))
+    const holder = claims.find(({ instance, isEnding }) => !isEnding && map.ready.has(instance))
+    if (holder?.node === tracker.id) return IN_LINE
     if (holder !== undefined)
-      return holder.node === tracker.id
-        ? PENDING
-        : refuse('elsewhere', `${this.#nameOf(holder.node)} holds it`)
+      return elsewhere(`${this.#reasons.nameOf(holder.node)} holds it`, this.#reasons.ofSilence(holder.node))
+    const ending = claims[0] && this.#reasons.ofEnding(claims[0].node)
     const owner = map.ownerOf(key)
-    if (owner === undefined) return refuse('elsewhere', 'no instance is ready')
-    if (owner.node !== tracker.id) return refuse('elsewhere', `it belongs to ${this.#nameOf(owner.node)}`)
+    if (owner === undefined) return elsewhere(NONE_READY, ending ?? NONE_READY)
+    if (owner.node !== tracker.id)
+      return elsewhere(
+        `it belongs to ${this.#reasons.nameOf(owner.node)}`,
+        ending ?? this.#reasons.ofFreeKey(owner.node),
+      )
     if (failure !== undefined) return { is: 'failed', error: () => failure }
-    return claims.length === 0 && agreement.allows(key) ? this.#take(key, owner) : PENDING
+    const awaited = agreement.awaited(key)
+    const cause = ending ?? (awaited && this.#reasons.ofAwaited(awaited))
+    return cause === undefined ? this.#take(key, owner, movable) : { is: 'pending', cause }
   }
 
   /** The claim goes out with the next batch. Nobody waits for it, because the hash sends the key here anyway. */
-  #take(key: string, { ref }: ServiceEntry): Verdict {
+  #take(key: string, { ref }: ServiceEntry, movable: boolean): Verdict {
     const { tracker, clock } = this.#parts
+    const claim = { service: this.name, ref, since: clock.wallNow() }
     try {
-      tracker.track(this.#monitor, HOLD_TOPIC, key, { service: this.name, ref, since: clock.wallNow() })
+      tracker.track(this.#monitor, HOLD_TOPIC, key, movable ? { ...claim, movable } : claim)
     } catch (error) {
       return { is: 'failed', error: () => error }
     }
-    const hold = new OwnHold(key, ref, this.#release)
+    const hold = new OwnHold(key, ref, movable, this.#host)
     this.#holds.set(key, hold)
     return { is: 'granted', hold }
   }
 
-  readonly #release = (hold: OwnHold): void => {
+  readonly #host: HoldHost = {
+    release: (hold) => this.#release(hold),
+    check: (hold) => {
+      const loss = this.#holds.get(hold.key) === hold ? this.#standing.loss : undefined
+      if (loss !== undefined) this.#abort([hold], this.#reasons.ofObstacle(loss))
+    },
+  }
+
+  #release(hold: OwnHold): void {
     const { tracker, flushSoon } = this.#parts
     const { key, notice } = hold
     if (this.#holds.get(key) !== hold) return
@@ -159,13 +199,36 @@ export class ServiceHolds implements Participant {
       this.#idle = undefined
     }
     tracker.untrack(this.#monitor, HOLD_TOPIC, key)
+    this.#moves.released(hold)
   }
 
   #abort(holds: readonly OwnHold[], why: string): void {
     const message = `release this key of ${printValue(this.name)}: ${why}`
     const notice = { reason: new RollcallError('ROLLCALL_NOT_OWNER', message), at: this.#parts.clock.now() }
-    // A listener may release other holds too.
-    for (const hold of holds) if (this.#holds.get(hold.key) === hold) hold.abort(notice)
+    // A listener may release its hold, and others too.
+    const isOpen = (hold: OwnHold): boolean => this.#holds.get(hold.key) === hold
+    for (const hold of holds) {
+      if (!isOpen(hold) || hold.notice !== undefined) continue
+      hold.abort(notice)
+      if (isOpen(hold)) this.#markAsEnding(hold.key)
+    }
+  }
+
+  /** It is sent at once, so that calls go to the next owner. */
+  #markAsEnding(key: string): void {
+    const { tracker, flushSoon } = this.#parts
+    try {
+      tracker.update(
+        this.#monitor,
+        HOLD_TOPIC,
+        key,
+        (claim) => ({ ...(claim as JsonObject), ending: true }),
+        { urgent: true },
+      )
+      flushSoon()
+    } catch {
+      // The node has closed, or is full. The claim then acts as before, until its release.
+    }
   }
 
   #leaveIfUnused(): void {
@@ -173,9 +236,5 @@ export class ServiceHolds implements Participant {
     this.close()
     this.#onUnused()
     this.#monitor.close()
-  }
-
-  #nameOf(node: NodeId): string {
-    return this.#parts.nodeInfo(node)?.name || node
   }
 }

@@ -16,6 +16,8 @@ import { canHold, marksIn, ownLeversOf, readRosters, ROSTER_TOPIC, termsOf, type
 export interface StandingParts extends AgreementParts, Pick<RegistryNode, 'thaw' | 'progress'> {
   readonly joining: Joining
   readonly majority: Majority
+  /** The refs of the instances of this node that are within their `observeMs`. */
+  readonly observedOf: (service: string) => readonly number[]
   readonly authorizer: Pick<Authorizer, 'isRefused'>
   /** See `Overlay`. */
   readonly overrides: {
@@ -26,11 +28,12 @@ export interface StandingParts extends AgreementParts, Pick<RegistryNode, 'thaw'
 
 /**
  * Why a node takes no keys:
- * - `behind`: it is joining, or catches up after a pause of its process
+ * - `paused`: it has just woken from a pause in which another node may have taken its keys
+ * - `behind`: it is joining, or catches up after such a pause
  * - `minority`: it is on the smaller side of a split
  * - `partial`: it has no room for the entries of another node of the service
  */
-export type Obstacle = 'behind' | 'minority' | 'partial'
+export type Obstacle = 'paused' | 'behind' | 'minority' | 'partial'
 
 /** No event tells that an obstacle has gone, or that there is room for a write again. So they are checked this often, ms. */
 const POLL_MS = 100
@@ -47,6 +50,10 @@ export class Standing {
   readonly #name: string
   readonly #onDue: () => void
   #instances: Instances
+  #rosters: ReadonlyMap<NodeId, Roster> = new Map()
+  /** The nodes to which a key may move. */
+  #takers: ReadonlySet<NodeId> = new Set()
+  #longPauses: number
   /** The levers in the rosters from which it was read. */
   #levers = ''
   #summary = ''
@@ -61,6 +68,7 @@ export class Standing {
     this.#name = name
     this.#onDue = onDue
     this.agreement = new Agreement(parts, name, monitor, onDue)
+    this.#longPauses = parts.thaw.longPauses
     this.#instances = this.#read(new Map())
   }
 
@@ -74,18 +82,20 @@ export class Standing {
    * @param rereads - the instances may have changed, and not only the rosters
    */
   review(rereads: boolean): boolean {
-    const { tracker, clock, majority } = this.#parts
-    const rosters = readRosters(tracker.getByKey(ROSTER_TOPIC, this.#name))
+    const { tracker, clock, majority, thaw } = this.#parts
+    // What arrives after a long pause may be old. It does not show that the others have waited for this node.
+    const wasPaused = this.#wasPaused
+    this.#longPauses = thaw.longPauses
+    const rosters = (this.#rosters = readRosters(tracker.getByKey(ROSTER_TOPIC, this.#name)))
     const levers = JSON.stringify(
       [...rosters].flatMap(([node, each]) => (each.levers.length > 0 ? [node, each.levers] : [])),
     )
     if (rereads || levers !== this.#levers) this.#instances = this.#read(rosters)
     this.#levers = levers
     const now = clock.now()
-    // What arrives after a long pause may be old. It does not show that the others have waited for this node.
-    const wasCutOff = this.#heardUntil < Infinity && now >= this.#dueAt + majority.limitMs
-    if (rereads || now >= this.#heardUntil) this.#heardUntil = now + majority.leftMs(this.#name)
-    this.obstacle = wasCutOff || now >= this.#heardUntil ? 'minority' : this.#otherObstacle()
+    if (!wasPaused && (rereads || now >= this.#heardUntil))
+      this.#heardUntil = now + majority.leftMs(this.#name)
+    this.obstacle = wasPaused ? 'paused' : now >= this.#heardUntil ? 'minority' : this.#otherObstacle()
     try {
       this.failure = undefined
       this.agreement.review(this.#instances, rosters, this.obstacle === undefined)
@@ -94,6 +104,8 @@ export class Standing {
     }
     const isBlocked = this.obstacle !== undefined || this.failure !== undefined
     this.#reviewAt(isBlocked ? now + POLL_MS : Math.min(this.#heardUntil, this.agreement.dueAt))
+    const takers = isBlocked ? [] : [tracker.id, ...this.agreement.sureNodes]
+    this.#takers = new Set(takers.filter((node) => tracker.suspicionOf(node) === undefined))
 
     const before = this.#summary
     const facts = [
@@ -103,6 +115,8 @@ export class Standing {
       this.ownStates,
       ...this.#instances.terms,
       ...this.map.ready.keys(),
+      ...this.#instances.nodes.values().map((node) => tracker.suspicionOf(node)),
+      ...this.#takers.values().map((node) => [node, this.#observedOf(node)]),
     ]
     this.#summary = facts.join()
     return this.#summary !== before
@@ -111,18 +125,49 @@ export class Standing {
   /** After a pause, the program may ask for a key before any timer has fired. */
   noticePause(): void {
     const { thaw, clock } = this.#parts
-    if (this.obstacle !== undefined || !thaw.isBehind) return
+    const isOutdated = thaw.longPauses !== this.#longPauses || clock.now() >= this.#heardUntil
+    if (this.obstacle !== undefined || !isOutdated) return
     this.obstacle = this.#summary = 'behind'
     this.#reviewAt(Math.min(this.#dueAt, clock.now()))
+  }
+
+  /** Why the holds must end, also if no timer has told that yet. Undefined: they need not. */
+  get loss(): 'paused' | 'minority' | undefined {
+    const { clock, majority } = this.#parts
+    if (this.obstacle === 'paused' || this.#wasPaused) return 'paused'
+    if (this.obstacle === 'minority') return 'minority'
+    return clock.now() >= this.#heardUntil && !majority.keepsKeys(this.#name) ? 'minority' : undefined
+  }
+
+  /** Which of the keys that the hash gives to an instance may move there now. */
+  movesTo({ node, ref }: ServiceEntry): 'all' | 'sample' | 'none' {
+    if (this.obstacle !== undefined || !this.#takers.has(node)) return 'none'
+    return this.#observedOf(node).includes(ref) ? 'sample' : 'all'
+  }
+
+  /** Whether another node says that it takes no keys, or runs a version that cannot. */
+  isOut(node: NodeId): boolean {
+    return !this.#instances.terms.has(node) || this.#rosters.get(node)?.state === 'out'
   }
 
   stop(): void {
     this.#timer?.cancel()
   }
 
+  /** Without an instance elsewhere, nobody has waited for its keys. */
+  get #wasPaused(): boolean {
+    return this.#parts.thaw.longPauses !== this.#longPauses && this.#instances.nodes.size > 1
+  }
+
+  #observedOf(node: NodeId): readonly number[] {
+    return node === this.#parts.tracker.id
+      ? this.#instances.observed
+      : (this.#rosters.get(node)?.observed ?? [])
+  }
+
   /** It reads the tracker and not the index, because a freeze or a lever for one node must not change who gets a key. */
   #read(rosters: ReadonlyMap<NodeId, Roster>): Instances {
-    const { tracker, authorizer, overrides, nodeInfo } = this.#parts
+    const { tracker, authorizer, overrides, nodeInfo, observedOf } = this.#parts
     const written = tracker.getByKey(SERVICE_TOPIC, this.#name).flatMap((entry) => {
       const service = readEntry(entry)
       return typeof service === 'string' || authorizer.isRefused(entry) ? [] : service
@@ -143,12 +188,18 @@ export class Standing {
         .filter(([node]) => holders.has(node)),
     )
     this.ownStates = written.filter(isOwn).map(({ meta }) => stateOf(meta))
-    return { nodes, map, terms, ownLevers: ownLeversOf(shown.filter(isOwn)) }
+    return {
+      nodes,
+      map,
+      terms,
+      ownLevers: ownLeversOf(shown.filter(isOwn)),
+      observed: observedOf(this.#name),
+    }
   }
 
   #otherObstacle(): Obstacle | undefined {
     const { joining, thaw, progress } = this.#parts
-    if (joining.isJoiningFor(this.#name) || thaw.isBehind) return 'behind'
+    if (joining.isJoiningFor(this.#name) || thaw.isFarBehind) return 'behind'
     return this.#instances.nodes.values().some(progress.lacksEntriesOf) ? 'partial' : undefined
   }
 

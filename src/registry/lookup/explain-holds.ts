@@ -3,6 +3,15 @@ import type { NodeId } from '../../core/frame.ts'
 import type { Explanation } from '../api/lookups.ts'
 import type { Claim } from '../state/claims.ts'
 
+/** Adds how many keys each instance holds. */
+export function withHeldKeys(explanations: readonly Explanation[], claims: readonly Claim[]): Explanation[] {
+  const byInstance = Map.groupBy(claims, ({ instance }) => instance)
+  return explanations.map((explanation) => {
+    const heldKeys = byInstance.get(explanation.instance?.id ?? '')?.length
+    return heldKeys === undefined ? explanation : { ...explanation, heldKeys }
+  })
+}
+
 /**
  * Adds the holders of a key to explanations. A hold lasts until its release, so its instance may be gone. Such a holder gets an
  * explanation of its own.
@@ -14,7 +23,7 @@ export function withHolds(
   nameOf: (node: NodeId) => string,
 ): Explanation[] {
   const all = [...explanations]
-  for (const { service, node, instance: id, since } of claims) {
+  for (const { service, node, instance: id, since, isEnding } of claims) {
     const at = all.findIndex(({ instance }) => instance?.id === id)
     const holder: Explanation = all[at] ?? {
       instance: undefined,
@@ -25,7 +34,8 @@ export function withHolds(
     }
     // Another node may send a number that is no date.
     const time = Number.isNaN(new Date(since).getTime()) ? 'an unknown time' : new Date(since).toISOString()
-    const waits = holder.instance?.state === 'ready' ? '' : ', and the next holder waits for its release'
+    const waits =
+      holder.instance?.state === 'ready' && !isEnding ? '' : ', and the next holder waits for its release'
     const text = `${holder.text}. It has held ${printValue(key)} since ${time}${waits}`
     all[at < 0 ? all.length : at] = { ...holder, text, heldSince: since }
   }

@@ -122,7 +122,10 @@ function holderOutOfReach(
   const [claim] = isAgreed && key !== undefined ? index.claimsOf(name, key) : []
   return verdicts.find(
     ({ instance, reason }) =>
-      instance.id === claim?.instance && instance.state === 'ready' && isAboutReach(reason),
+      instance.id === claim?.instance &&
+      !claim.isEnding &&
+      instance.state === 'ready' &&
+      isAboutReach(reason),
   )?.instance
 }
 

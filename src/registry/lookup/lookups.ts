@@ -2,7 +2,7 @@ import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import type { RollcallError } from '../../base/errors.ts'
 import type { Random } from '../../base/time/clock.ts'
-import { argumentError, checkOptions } from '../../base/validation.ts'
+import { argumentError, checkOptions, isRecord } from '../../base/validation.ts'
 import type { Instance, ServiceRef } from '../api/types.ts'
 import type {
   Explanation,
@@ -17,7 +17,7 @@ import { ServiceView } from './service-view.ts'
 import { CachedResolver, type CachedResolverOptions } from './cached-resolver.ts'
 import { Joining } from './joining.ts'
 import { newLookupCounts, type LookupCounts } from './lookup-counts.ts'
-import { Majority } from './majority.ts'
+import { Majority, type MajorityParts } from './majority.ts'
 import { MissReasons } from './miss-reasons.ts'
 import {
   checkName,
@@ -39,16 +39,12 @@ import type { CallTracker } from '../balance/call-tracker.ts'
 import { readEntry, SERVICE_TOPIC, type ServiceEntry } from '../definition/instance.ts'
 import type { Authorizer } from '../stages/authorizer.ts'
 import type { Overrides } from '../stages/line.ts'
-import type { ServiceIndex } from '../state/service-index.ts'
+import { allClaims } from '../state/claims.ts'
 import type { Observer, Step } from '../state/steps.ts'
 import { explainInvalid, explainRefused, explainService, withFreeze } from './explain.ts'
-import { withHolds } from './explain-holds.ts'
+import { withHeldKeys, withHolds } from './explain-holds.ts'
 
-export interface LookupsParts extends Pick<
-  RegistryNode,
-  'tracker' | 'clock' | 'options' | 'thaw' | 'readiness' | 'catchingUp' | 'nodeInfo'
-> {
-  readonly index: ServiceIndex
+export interface LookupsParts extends MajorityParts, Pick<RegistryNode, 'thaw' | 'readiness' | 'catchingUp'> {
   /** See `Snapshot.epoch`. */
   readonly epoch: string
   readonly calls: CallTracker
@@ -110,19 +106,13 @@ export class Lookups implements Observer {
   }
 
   owns(service: ServiceRef, requirement: string | undefined, options: LookupOptions): boolean {
-    checkOptions(options, LOOKUP_FIELDS)
-    const { balance = 'owner' } = options
-    if (!isAgreed(balance))
-      throw argumentError(
-        'The option balance',
-        balance,
-        "must be 'owner' or left out, because callers agree on a key only with that balance",
-      )
     const { tracker } = this.#parts
-    const result = this.#pool.lookup(service, requirement, { ...options, balance })
+    const result = hasOnlyKey(options)
+      ? this.#pool.ownerOf(service, requirement, options.key)
+      : this.#pool.lookup(service, requirement, byOwner(options))
     if (!result.ok || result.service.node !== tracker.id || tracker.closed) return false
     const { name } = result.service
-    return !this.joining.isJoiningFor(name) && this.majority.isHeard(name)
+    return !this.joining.isJoiningFor(name) && this.majority.keepsKeys(name)
   }
 
   /** The same object for the same lookup, as a rule. */
@@ -191,13 +181,14 @@ export class Lookups implements Observer {
     const { visible, hidden } = explainService(query, index, calls, down, (each) => this.#pool.peek(each))
     const entries = tracker.getByKey(SERVICE_TOPIC, query.name)
     const refused = entries.filter((entry) => authorizer.isRefused(entry)).flatMap(validOf)
-    const all = [
+    const explanations = [
       ...withFreeze(visible, overrides.freeze),
       ...hidden,
       ...explainRefused(refused.map((entry) => index.instanceOf(entry))),
       ...explainInvalid(entries),
     ]
     const { name, key } = query
+    const all = withHeldKeys(explanations, allClaims(tracker, name))
     return key === undefined
       ? all
       : withHolds(all, key, index.claimsOf(name, key), (node) => nodeInfo(node)?.name || node)
@@ -238,6 +229,23 @@ export class Lookups implements Observer {
     this.#waiters.rejectAll(reason)
     this.joining.close()
   }
+}
+
+/** Most callers of `owns` give nothing else. Checking and copying their options would take a third of its time. */
+function hasOnlyKey(options: LookupOptions): boolean {
+  if (!isRecord(options)) return false
+  for (const field in options)
+    if (field !== 'key' && (field !== 'balance' || options['balance'] !== 'owner')) return false
+  return true
+}
+
+/** Throws `ROLLCALL_INVALID_ARGUMENT`. */
+function byOwner(options: LookupOptions): LookupOptions {
+  checkOptions(options, LOOKUP_FIELDS)
+  const { balance = 'owner' } = options
+  if (isAgreed(balance)) return { ...options, balance }
+  const rule = "must be 'owner' or left out, because callers agree on a key only with that balance"
+  throw argumentError('The option balance', balance, rule)
 }
 
 function validOf(entry: Entry<Json>): ServiceEntry[] {

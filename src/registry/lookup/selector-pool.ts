@@ -20,7 +20,7 @@ import {
 import type { Query, QueryContext } from './query.ts'
 import { Selector } from './selector.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
-import type { Instance, ServiceRef } from '../api/types.ts'
+import type { Instance, ServiceDefinition, ServiceRef } from '../api/types.ts'
 import type { FilterOptions, LookupOptions, LookupResult, ServicePick } from '../api/lookups.ts'
 import type { Step } from '../state/steps.ts'
 
@@ -35,6 +35,8 @@ interface Prepared {
    * second map.
    */
   plain: Selector | undefined
+  /** The same for `ownerOf`. */
+  byOwner: Selector | undefined
   readonly byKey: GenerationCache<string | undefined, Selector[]>
 }
 
@@ -78,6 +80,18 @@ export class SelectorPool {
     return this.#get(service, requirement, options).next(options?.key)
   }
 
+  /** A lookup with the balance `owner` and no other option. Throws as `readQuery`. */
+  ownerOf(named: ServiceRef, requirement: string | undefined, key: string | undefined): LookupResult {
+    const service = toServiceRef(named)
+    const prepared = this.#byName.get(nameOf(service))
+    let selector = prepared?.byOwner
+    if (selector === undefined || !isFor(selector, service, requirementOf(service, requirement))) {
+      selector = this.#get(service, requirement, { balance: 'owner', key })
+      if (prepared !== undefined) prepared.byOwner = selector
+    }
+    return selector.next(key)
+  }
+
   /** Throws as `readQuery`. */
   acquire(
     service: ServiceRef,
@@ -116,8 +130,7 @@ export class SelectorPool {
     const requirement = requirementOf(service, given)
     const prepared = this.#byName.get(nameOf(service))
     const plain = prepared?.plain
-    const isPlain = plain !== undefined && options === undefined && plain.query.text === requirement
-    if (isPlain && plain.query.schema === schemaOf(service)) return plain
+    if (plain !== undefined && options === undefined && isFor(plain, service, requirement)) return plain
 
     const selector =
       this.#find(prepared, service, requirement, options) ?? this.#prepare(service, requirement, options)
@@ -187,7 +200,7 @@ export class SelectorPool {
     if (!this.#hasInstances(name)) return selector
     let prepared = this.#byName.get(name)
     if (prepared === undefined) {
-      prepared = { plain: undefined, byKey: new GenerationCache(MAX_KEYS) }
+      prepared = { plain: undefined, byOwner: undefined, byKey: new GenerationCache(MAX_KEYS) }
       this.#byName.set(name, prepared)
     }
     const key = keyOf(requirement, options)
@@ -198,6 +211,12 @@ export class SelectorPool {
     return selector
   }
 }
+
+const isFor = (
+  { query }: Selector,
+  service: string | ServiceDefinition,
+  requirement: string | undefined,
+): boolean => query.text === requirement && query.schema === schemaOf(service)
 
 /** The requirement, with the options that can have hundreds of values. The others have a few. */
 const keyOf = (requirement: string | undefined, options: LookupOptions | undefined): string | undefined =>

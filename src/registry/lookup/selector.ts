@@ -113,10 +113,12 @@ export class Selector implements ServiceSelector {
     return hit
   }
 
-  /** A holder keeps its key while it is ready, also if the hash would give it no key at all. */
+  /** A holder keeps its key while it is ready and was not told to end, also if the hash would give it no key at all. */
   #holderOf(claims: readonly Claim[]): LookupHit | undefined {
     const { hitsById } = this.#allMatching
-    return claims.map(({ instance }) => hitsById.get(instance)).find((hit) => hit?.service.state === 'ready')
+    return claims
+      .map(({ instance, isEnding }) => (isEnding ? undefined : hitsById.get(instance)))
+      .find((hit) => hit?.service.state === 'ready')
   }
 
   /** Returns another instance if this one has a reduced share, and the call is not part of it. */

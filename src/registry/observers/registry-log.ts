@@ -153,6 +153,18 @@ export class RegistryLog {
     else this.#write(level, `${who(instance)} ${text}`)
   }
 
+  /** @param goesOn - whether this node is still on the smaller side */
+  keysGivenUp(service: string, why: () => string, goesOn?: () => boolean): void {
+    const text = (): string => `this node gives up the keys of ${JSON.stringify(service)}: ${why()}`
+    this.#warn({ kind: 'keys_given_up', where: service, text, goesOn })
+  }
+
+  /** @param goesOn - whether a request still waits for this cause */
+  holdWaits(service: string, cause: string, what: string, goesOn: () => boolean): void {
+    const text = (): string => `${what} of ${JSON.stringify(service)}: ${cause}`
+    this.#warn({ kind: 'hold_waits', where: `${service} ${cause}`, text, goesOn })
+  }
+
   leverPulled(lever: Lever): void {
     const { id, by, leftMs, reason } = lever
     const time = `for ${Math.ceil(leftMs / 1_000)} s`

@@ -121,6 +121,8 @@ export class RegistrationHandle implements AsyncDisposable {
         ended: this.endSignal,
         isDraining: () => this.isDraining,
         untilServing: serving,
+        takeSample: () => host.takeSample(this.#entry.definition.name, this.#entry.ref),
+        areKeysPinned: () => host.areKeysPinned(this.#entry.definition.name),
         log: (level, text, code) => log.observed(this.instance, level, text, code),
       },
       options,

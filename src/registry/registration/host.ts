@@ -34,6 +34,10 @@ export interface RegistrationHost<Handle = never> {
   readonly probed: (instance: Instance, run: ProbeRun) => void
   /** The liveness or startup probe failed, and the instance was removed. */
   readonly failed: (instance: Instance, run: ProbeRun) => void
+  /** See `Holds.takeSample`. */
+  readonly takeSample: (service: string, ref: number) => () => void
+  /** See `Holds.areKeysPinned`. */
+  readonly areKeysPinned: (service: string) => boolean
   /** The registration has ended. */
   readonly ended: (registration: Handle, service: string) => void
 }

@@ -13,7 +13,7 @@ import { ServedRequests, type RequestCounts } from './served-requests.ts'
  *
  * The observation counts the requests of the 30 s before the last one, or of `observeMs` if that is longer. It counts at
  * least 200, however old they are. So after an outage, an instance with few calls can wait for minutes. Requests of
- * `httpProbe`, of Kubernetes and of usual load balancers do not count.
+ * `httpProbe`, of Kubernetes and of usual load balancers do not count. Nor do those that get 421, because their key belongs elsewhere.
  *
  * It also waits while one calling IP address has five failures and over twice `maxErrorRate`, unless that caller has been
  * silent for 150 s. Callers that share an address can hide each other's failures.
@@ -48,7 +48,9 @@ const LOG_MS = 10_000
 /** An open request may hang, or be a long poll. Its caller shows which, by giving up after the `timeoutMs` of the service. */
 const OPEN_REQUESTS = { spareMs: 1_000, atMostMs: 40_000 }
 const UNTESTED =
-  'has passed: it had no request, so it is untested. That is normal at a first deployment. Otherwise raise observeMs. On a port that several processes share, callers keep their connections to the old ones'
+  'That is normal at a first deployment. Otherwise raise observeMs. On a port that several processes share, callers keep their connections to the old ones'
+const PINNED =
+  'Other instances hold keys, and get all requests for them. Give those holds the option movable, so that a new instance gets a sample'
 
 interface Observed {
   readonly clock: Clock
@@ -58,6 +60,9 @@ interface Observed {
   readonly isDraining: () => boolean
   /** Resolves as `whenReady` does without options. */
   readonly untilServing: () => Promise<boolean>
+  /** Limits the held keys that move to the instance. Returns a function that ends this. */
+  readonly takeSample: () => () => void
+  readonly areKeysPinned: () => boolean
   readonly log: (level: 'info' | 'warn', text: string, code?: RollcallErrorCode) => void
 }
 
@@ -78,17 +83,19 @@ export async function untilProven(observed: Observed, options: WhenReadyOptions)
     observed.clock,
     Math.max(observeMs, MIN_SPAN_MS),
   )
+  const endSample = observed.takeSample()
   try {
     if (await untilServing()) await observe(observed, requests, observeMs, maxErrorRate)
     // A probe may have failed meanwhile.
     return await untilServing()
   } finally {
     requests.stop()
+    endSample()
   }
 }
 
 async function observe(
-  { clock, timeoutMs, ended, isDraining, log }: Observed,
+  { clock, timeoutMs, ended, isDraining, areKeysPinned, log }: Observed,
   served: ServedRequests,
   observeMs: number,
   maxErrorRate: number,
@@ -110,7 +117,11 @@ async function observe(
     const mayHang = open > 0 && (requests === 0 || isTooMany(failures + open, requests + open))
     if (!isFailing && !(mayHang && clock.now() < openUntil)) {
       if (requests + open > 0) log('info', `has passed: ${describe(counts)}`)
-      else log('warn', UNTESTED)
+      else
+        log(
+          'warn',
+          `has passed: it had no request, so it is untested. ${areKeysPinned() ? PINNED : UNTESTED}`,
+        )
       return
     }
     if (clock.now() >= logAt) {

@@ -19,7 +19,7 @@ export class OwnEntry {
   readonly #parts: RegistrationParts
   readonly #onLost: () => void
   /** 0 until the first write. */
-  readonly #ref: number = 0
+  readonly ref: number = 0
   #health: Health | undefined
   #definition: ServiceDefinition
   #published: ServiceMeta
@@ -41,7 +41,7 @@ export class OwnEntry {
     const meta = this.#describe(definition)
     this.isActive = begins !== 'ended'
     if (this.isActive) {
-      this.#ref = inServiceTerms(definition.name, () =>
+      this.ref = inServiceTerms(definition.name, () =>
         host.tracker.track(monitor, SERVICE_TOPIC, definition.name, meta),
       )
     }
@@ -61,7 +61,7 @@ export class OwnEntry {
     const { id: node, name } = this.#parts.host.tracker
     const incarnation = this.#parts.host.incarnation()
     return toInstance(
-      { node, incarnation, ref: this.#ref, key: this.#definition.name, meta: this.#published },
+      { node, incarnation, ref: this.ref, key: this.#definition.name, meta: this.#published },
       name,
     )
   }
@@ -112,7 +112,7 @@ export class OwnEntry {
 
   #publishState(): void {
     // Probes run until the registry has closed. By then it accepts no changes. Nor does an entry before its first write.
-    if (this.#parts.host.tracker.closed || this.#ref === 0) return
+    if (this.#parts.host.tracker.closed || this.ref === 0) return
     try {
       this.publish()
     } catch (error) {

@@ -62,6 +62,8 @@ export interface RegistrationsParts extends Pick<
   readonly incarnation: () => number
   readonly isNodeReady: () => boolean
   readonly probeFailed: RegistrationHost['probeFailed']
+  readonly takeSample: RegistrationHost['takeSample']
+  readonly areKeysPinned: RegistrationHost['areKeysPinned']
   readonly probed: (instance: Instance, run: ProbeRun) => void
   /** The liveness or startup probe failed, and the instance was removed. */
   readonly failed: (instance: Instance, run: ProbeRun) => void

@@ -86,6 +86,8 @@ export class ServedRequests {
       (httpVersionMajor > 1 || response.writableEnded || socket.bytesWritten > bytesWritten)
     const settle = (): void => {
       this.#open.delete(response.off('close', settle))
+      // The key of the request belongs elsewhere, so the instance has not shown whether it works.
+      if (hasResponse() && response.statusCode === 421) return
       const hasFailed = !hasResponse() || response.statusCode >= 500
       const ofCaller = this.#byCaller.get(caller) ?? new RequestWindow(this.#spanMs)
       this.#byCaller.set(caller, ofCaller)

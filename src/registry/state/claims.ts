@@ -10,14 +10,18 @@ export const HOLD_TOPIC = '$hold'
 /** A hold as all nodes see it, until its release. */
 export interface Claim {
   readonly service: string
+  readonly key: string
   readonly node: NodeId
   /** Id of the instance. */
   readonly instance: string
   /** Ms since the epoch, on the clock of its node. */
   readonly since: number
+  readonly isMovable: boolean
+  /** Its holder was told to end. It still excludes others, but gets no calls, and evicts no other holder. */
+  readonly isEnding: boolean
 }
 
-/** The claims to a key on nodes that are up. There are several only until two holders have met, and the winner is the first. */
+/** The claims to a key on nodes that are up. There are several only until two holders have met, and the winner is the first: the oldest that is not ending. */
 export type ClaimsOf = (service: string, key: string) => readonly Claim[]
 
 export const NO_CLAIMS: readonly Claim[] = []
@@ -34,12 +38,25 @@ export const claimsIn =
     }
     return claims.length < 2
       ? claims
-      : claims.sort((a, b) => a.since - b.since || (a.instance < b.instance ? -1 : 1))
+      : claims.sort(
+          (a, b) =>
+            Number(a.isEnding) - Number(b.isEnding) ||
+            a.since - b.since ||
+            (a.instance < b.instance ? -1 : 1),
+        )
   }
 
+/** The claims to the keys of one service, or of all. Cost: proportional to the holds of the cluster. */
+export const allClaims = (tracker: RegistryNode['tracker'], service?: string): Claim[] =>
+  tracker
+    .list(HOLD_TOPIC)
+    .filter(({ meta }) => service === undefined || (isRecord(meta) && meta['service'] === service))
+    .flatMap((entry) => readClaim(entry) ?? [])
+
 /** Undefined if the entry is not valid. */
-function readClaim({ node, incarnation, meta }: Entry<Json>): Claim | undefined {
-  const { service, ref, since } = isRecord(meta) ? meta : {}
+function readClaim({ node, incarnation, key, meta }: Entry<Json>): Claim | undefined {
+  const { service, ref, since, movable, ending } = isRecord(meta) ? meta : {}
   if (typeof service !== 'string' || typeof ref !== 'number' || typeof since !== 'number') return undefined
-  return { service, node, instance: instanceId({ node, incarnation, ref }), since }
+  const instance = instanceId({ node, incarnation, ref })
+  return { service, key, node, instance, since, isMovable: movable === true, isEnding: ending === true }
 }

@@ -40,10 +40,15 @@ interface CatchUp {
 export class Thaw {
   /** Called from a timer, when the node is found behind and when that ends. */
   onChange: (isBehind: boolean) => void = () => undefined
+  /** Called from a timer, when `longPauses` has risen. */
+  onLongPause: () => void = () => undefined
   readonly #options: ResolvedTrackerOptions
   readonly #parts: ThawParts
   readonly #waiting = new Set<() => void>()
   #pauses = 0
+  #longPauses = 0
+  /** The last long pause, until the node has caught up with it. */
+  #longPause: { readonly endedAt: number; hasSynced: boolean } | undefined
   /** Set while the node catches up. */
   #timer: Timer | undefined
   #catchUp: CatchUp | undefined
@@ -64,6 +69,19 @@ export class Thaw {
     return this.#pauses + Number(this.#isOverdue)
   }
 
+  /**
+   * Number of pauses of at least half of the down period. It rises in the first turn. The others may not have heard this node for
+   * the rest of that period, so they may have taken it down.
+   */
+  get longPauses(): number {
+    return this.#longPauses + Number(this.#isLong(this.#parts.ticker.lateMs))
+  }
+
+  /** Whether the node is behind after a long pause. */
+  get isFarBehind(): boolean {
+    return this.isBehind && (this.#longPause !== undefined || this.longPauses > this.#longPauses)
+  }
+
   /** Calls the listener once, when `isBehind` ends. Returns a function that cancels that. */
   whenOver(listener: () => void): () => void {
     this.#waiting.add(listener)
@@ -71,7 +89,19 @@ export class Thaw {
   }
 
   tick(now: number): void {
-    if (!this.#isPause(this.#parts.ticker.lateness.lastMs)) return
+    const { lastMs } = this.#parts.ticker.lateness
+    const isLong = this.#isLong(lastMs)
+    if (isLong) {
+      this.#longPauses++
+      this.#longPause = { endedAt: now, hasSynced: false }
+    }
+    if (this.#isPause(lastMs)) this.#begin(now)
+    if (isLong) this.onLongPause()
+  }
+
+  #begin(now: number): void {
+    // A process that blocks again and again never ends its catch-up. Its short pauses must not prolong a long one.
+    if (this.#longPause?.hasSynced === true) this.#longPause = undefined
     this.#pauses++
     this.#timer?.cancel()
     this.#catchUp = { thawedAt: now, stalePeers: new Set(), hasFreshPeer: false }
@@ -80,6 +110,8 @@ export class Thaw {
   }
 
   synced(peer: NodeId, startedAt: number, isPeerBehind: boolean): void {
+    if (this.#longPause !== undefined && startedAt >= this.#longPause.endedAt)
+      this.#longPause.hasSynced = true
     if (this.#catchUp === undefined || startedAt < this.#catchUp.thawedAt) return
     if (isPeerBehind) this.#catchUp.stalePeers.add(peer)
     else this.#catchUp.hasFreshPeer = true
@@ -92,6 +124,10 @@ export class Thaw {
 
   #isPause(lateMs: number): boolean {
     return !this.#isClosed && lateMs > Math.max(MIN_PAUSE_MS, this.#options.broadcastPeriodMs)
+  }
+
+  #isLong(lateMs: number): boolean {
+    return !this.#isClosed && lateMs >= this.#options.downPeriodMs / 2
   }
 
   get #isOverdue(): boolean {
@@ -148,7 +184,7 @@ export class Thaw {
 
   #end(): void {
     this.#timer?.cancel()
-    this.#timer = this.#catchUp = undefined
+    this.#timer = this.#catchUp = this.#longPause = undefined
     if (!this.#isClosed) this.onChange(false)
     // Not within a tick, or within `close`.
     for (const listener of this.#waiting) queueMicrotask(() => this.#waiting.delete(listener) && listener())

@@ -64,6 +64,33 @@ const PATHS: Record<string, (parts: Parts) => Promise<number>> = {
     return holds.filter((hold) => hold.signal.aborted).length
   },
 
+  'holds that move': async ({ a, b, keysOf }) => {
+    const keys = keysOf(a)
+    const holds = await a.net.settle(
+      Promise.all(keys.map((key) => a.registry.hold(DOCS, key, { movable: true }))),
+    )
+    for (const hold of holds)
+      hold.signal.addEventListener('abort', () => a.net.clock.setTimer(hold.release, 1))
+    const target = b.registry.register({ ...DOCS, weight: 1e6 })
+    await a.net.run(1_000)
+    // The hash leaves about one key in a million where it is.
+    const right = holds.filter((hold) => hold.signal.aborted === (routeOf(a, hold.key, 'hash') === b.id))
+    target.unregister()
+    for (const hold of holds) hold.release()
+    await a.net.run(1_000)
+    return right.length
+  },
+
+  'long waits': async ({ a, b, keysOf }) => {
+    const patience = new AbortController()
+    const requests = keysOf(b).map((key) =>
+      a.registry.hold(DOCS, key, { wait: true, signal: patience.signal }),
+    )
+    await a.net.run(11_000)
+    patience.abort()
+    return (await Promise.allSettled(requests)).filter(({ status }) => status === 'rejected').length
+  },
+
   'services that come and go': async ({ a }) => {
     let aborted = 0
     for (let round = 0; round < BATCH; round++) {

@@ -73,3 +73,13 @@ test('explain follows a holder against the hash, and why says that it cannot', (
     expect(b.registry.why('Docs', undefined, { balance: 'owner', key }).text).toContain('if the key was held')
     expect(b.registry.why('Docs', undefined, { balance: 'hash', key }).text).not.toContain('held')
   }))
+
+test('explain counts the keys that each instance holds of this service', () =>
+  withFleet(2, async ({ net, nodes: [a, b] }) => {
+    b!.registry.register({ name: 'Other', version: '1.0.0' })
+    await net.settle(b!.registry.hold('Other', 'k'))
+    for (const key of keysOf(b!).slice(0, 3)) await take(b!, key)
+    await net.run(TOLD_MS)
+    const counts = a!.registry.explain('Docs').map(({ node, heldKeys }) => [node, heldKeys])
+    expect(Object.fromEntries(counts)).toEqual({ [a!.id]: undefined, [b!.id]: 3 })
+  }))

@@ -13,8 +13,8 @@ import type { Blame } from '../../observers/blame/blame.ts'
 import type { Holds } from '../../holds/holds.ts'
 import type { LeverDesk } from '../levers/lever-desk.ts'
 import { findProblems } from './findings.ts'
+import { overdueHolds } from './hold-checks.ts'
 import { Look, pauseMsOf, type Observation } from './look.ts'
-import { overdueHolds } from './overdue-holds.ts'
 import { instancesOf, ownFacts } from './own-facts.ts'
 import { pubsubsOf } from './pubsubs.ts'
 import { ServiceCounts } from './service-counts.ts'
@@ -45,7 +45,7 @@ export interface DoctorParts extends Pick<
   readonly unavailable: UnavailableServices
   readonly levers: LeverDesk
   readonly calls: Blame
-  readonly holds: Pick<Holds, 'services'>
+  readonly holds: Pick<Holds, 'services' | 'unevenKeys'>
   readonly outliers: Pick<OutlierRules, 'safeRollouts'>
 }
 
@@ -71,6 +71,7 @@ export class Doctor {
   readonly #views: RegistryNode['views']
   readonly #pubsub: RegistryNode['pubsub']
   readonly #index: ServiceIndex
+  readonly #holds: DoctorParts['holds']
   readonly #lost: LostAddresses
   readonly #safeRollouts: boolean
   /** By timeout. Callers with the same timeout share one examination. */
@@ -99,6 +100,7 @@ export class Doctor {
     this.#views = views
     this.#pubsub = parts.pubsub
     this.#index = index
+    this.#holds = holds
     this.#safeRollouts = outliers.safeRollouts
     this.#lost = new LostAddresses(parts)
     this.close = this.#lost.followNodes()
@@ -184,7 +186,7 @@ export class Doctor {
     const own = ownFacts(tracker, this.#index, this.#lost.byNode(), this.#safeRollouts)
     const survey = await this.#views.survey(timeoutMs)
     if (this.#tracker.closed) throw new RollcallError('ROLLCALL_CLOSED')
-    return { ...survey, own }
+    return { ...survey, own: { ...own, unevenKeys: this.#holds.unevenKeys() } }
   }
 }
 

@@ -1,8 +1,8 @@
 import { CALL_CHECKS } from './call-checks.ts'
+import { HOLD_CHECKS } from './hold-checks.ts'
 import { LINK_CHECKS } from './link-checks.ts'
 import { Look, type Observation } from './look.ts'
 import { NODE_CHECKS } from './node-checks.ts'
-import { holdOverdue } from './overdue-holds.ts'
 import { OWN_CHECKS } from './own-checks.ts'
 import { PUBSUB_CHECKS } from './pubsub-checks.ts'
 import { REPLICA_CHECKS } from './replica-checks.ts'
@@ -17,7 +17,7 @@ const CHECKS = [
   ...OWN_CHECKS,
   ...CALL_CHECKS,
   ...PUBSUB_CHECKS,
-  holdOverdue,
+  ...HOLD_CHECKS,
 ]
 const SEVERITIES: readonly Severity[] = ['critical', 'warning', 'info']
 /** A silent node may be the cause of the other findings of its severity. */

@@ -4,6 +4,7 @@ import type { SeedDiagnostics } from '../../../tracker/diagnostics/diagnostics.t
 import type { Tracker } from '../../../tracker/tracker.ts'
 import type { NodeInfo } from '../../../tracker/types.ts'
 import type { ServiceEntry } from '../../definition/instance.ts'
+import type { UnevenKeys } from '../../holds/uneven-keys.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'
 import { hostOf, hostsIn, isLocalAddress, onOtherHosts } from '../../definition/local-addresses.ts'
 
@@ -22,6 +23,7 @@ export interface OwnFacts {
   readonly strandedInstances: readonly ServiceEntry[]
   /** IP addresses that this node advertises, and that its host has lost. */
   readonly lostHosts: readonly string[]
+  readonly unevenKeys: readonly UnevenKeys[]
   readonly instancesOf: (service: string, version: string) => readonly ServiceEntry[]
 }
 
@@ -34,7 +36,7 @@ export function ownFacts(
   index: ServiceIndex,
   lost: ReadonlyMap<NodeId, readonly string[]>,
   safeRollouts: boolean,
-): OwnFacts {
+): Omit<OwnFacts, 'unevenKeys'> {
   const { alone, seeds, dials } = tracker.diagnostics()
   const nodesElsewhere = onOtherHosts(tracker.nodes(), tracker.addresses)
   const localInstances: ServiceEntry[] = []

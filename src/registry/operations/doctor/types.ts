@@ -59,8 +59,8 @@ export const FINDING_CODES = [
    */
   'options-conflict',
   /**
-   * Severity: warning. No other host can connect to a running node. Or the asking node saw a host lose an address that
-   * is still in use.
+   * Severity: warning. No other host can connect to a running node. Or a host has lost an address that is still in
+   * use.
    */
   'address-unreachable',
   /** Severity: warning. An instance has a loopback or wildcard address, and the cluster has several hosts. */
@@ -82,6 +82,8 @@ export const FINDING_CODES = [
   'pubsub-losses',
   /** Severity: warning. A hold is still open 5 s after its signal aborted. */
   'hold-overdue',
+  /** Severity: warning. An instance has long held at most half its share of keys. */
+  'keys-uneven',
   /** Severity: warning. The lookups of a node are frozen. */
   'node-frozen',
   /** Severity: warning. One of a node's last 64 ticks was at least 1 s late. */

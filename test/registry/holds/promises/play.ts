@@ -32,7 +32,7 @@ export async function play(story: Story): Promise<Checker['counts']> {
   const world = new World(net, story)
   const checker = new Checker(world)
   const programs = new Programs(world, checker)
-  const steps = new Steps(world, checker, programs)
+  const steps = new Steps(world, checker, programs, run)
   const random = net.random.fork('play')
 
   async function run(ms: number): Promise<void> {
@@ -44,10 +44,13 @@ export async function play(story: Story): Promise<Checker['counts']> {
     } while (world.now < end)
   }
 
-  /** Waits until all faults have ended. Then each job runs, no request hangs, and a free key needs no round trip. */
+  /** Waits until all faults have ended. Then, within a minute, each job runs where it belongs, no request hangs, and a free key needs no round trip. */
   async function calm(): Promise<void> {
+    // A node that has lost half of the cluster at once takes no keys until new nodes make up for them.
+    if (world.alive.some(({ unseenEnds }) => unseenEnds >= world.awake.length)) await steps.scaleUp(Infinity)
+    for (const process of world.alive) process.unseenEnds = 0
     const troublesEndAt = Math.max(0, ...world.troubles.map(({ until }) => until + world.recoveryMs))
-    await run(Math.max(0, troublesEndAt - world.now, steps.leversEndAt - world.now) + world.newsMs + 15_000)
+    await run(Math.max(0, troublesEndAt - world.now, world.leversEndAt - world.now) + world.newsMs + 15_000)
     checker.jobsRun()
     for (const { process, key } of programs.pending)
       checker.expect(process.state === 'dead', `the request of ${process.name} for ${key} hangs`)
@@ -57,7 +60,7 @@ export async function play(story: Story): Promise<Checker['counts']> {
     const key = `free at ${world.now}`
     const [owner, ...others] = new Set(checker.observers.map((each) => world.routeOf(each, key)?.process))
     checker.expect(others.length === 0, `H2: the nodes disagree about ${key}`)
-    if (owner === undefined || owner.isEarlier) return
+    if (owner === undefined) return
     void programs.ask(owner, key, {}, 0)
     await run(0)
     const grant = [...world.open].find(({ hold }) => hold.key === key)
@@ -92,7 +95,8 @@ export async function play(story: Story): Promise<Checker['counts']> {
     if (step % 12 === 11) {
       await calm()
       if (story.isGentle || random.chance(0.5)) await handOver()
-      else steps.split('both ways')
+      else if (step < 12) steps.split('both ways')
+      else await (random.chance(0.5) ? steps.restartInSplit() : steps.vanish(random.pick([2, 4])))
     }
     programs.rush()
     await run(random.pick([0, 0, 0, 2, 30, 300, 1_000, world.times.downPeriodMs / 2]))

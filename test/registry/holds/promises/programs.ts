@@ -9,6 +9,8 @@ export const WEIGHTS = [0, 1, 10, 100, 100, 100, 1_000]
 /** The longest time from an abort to the release, ms. It is below `graceMs`. */
 export const SAVE_MS = 2_000
 
+const movableIn = ({ isEarlier }: Process, movable: boolean): HoldOptions => (isEarlier ? {} : { movable })
+
 /** What the programs do: they offer instances, stand by for the jobs, and open documents. */
 export class Programs {
   /** The requests for documents that have no answer yet. */
@@ -42,20 +44,24 @@ export class Programs {
     const [version, weight] = [random.pick(VERSIONS), random.pick(WEIGHTS)]
     const definition = { name: 'Docs', version, weight, metadata: { number } }
     const serves = random.chance(0.4) && !process.isEarlier
+    const health = random.chance(0.4) ? this.#probeOf(instance) : undefined
+    const observeMs = random.pick([0, 500, 3_000])
     instances.push(instance)
     process.instances.push(instance)
     world.note(`${process.name} ${serves ? 'serves' : 'registers'} ${JSON.stringify(definition)}`)
     const begin = (handle: Instance['handle']) => {
       instance.handle = handle
-      if (process.state !== 'running' || process.isEarlier) return
+      if (process.state !== 'running') return
       for (const key of JOBS) void this.#standBy(process, key)
       this.#visit(process)
     }
     if (serves)
-      serve(process.registry, definition, (_, response) => response.end()).then(begin, (error: unknown) =>
-        this.#checker.expect(process.state !== 'running', `serve rejects: ${String(error)}`),
+      serve(process.registry, definition, (_, response) => response.end(), { health, observeMs }).then(
+        begin,
+        (error: unknown) =>
+          this.#checker.expect(process.state !== 'running', `serve rejects: ${String(error)}`),
       )
-    else begin(process.registry.register(definition))
+    else begin(process.registry.register(definition, { health }))
   }
 
   /** All programs ask for some new documents at about the same time, so their claims cross the news of a change. */
@@ -79,12 +85,13 @@ export class Programs {
         this.#checker.expect(options.wait === true && hasEnded, `the wait of ${process.name} for ${key} ends`)
         return undefined
       }
-      const grant = this.#checker.granted(process, hold)
+      const grant = this.#checker.granted(process, hold, options.movable === true)
       const onAbort = () => {
         if (!this.#world.open.has(grant)) return
         this.#checker.aborted(grant)
-        if (saveMs === 0) this.release(grant)
-        else process.clock.setTimer(() => this.release(grant), saveMs)
+        const afterMs = Math.max(0, this.#world.outageUntil - this.#world.now) + saveMs
+        if (afterMs === 0) this.release(grant)
+        else process.clock.setTimer(() => this.release(grant), afterMs)
       }
       if (hold.signal.aborted) onAbort()
       else hold.signal.addEventListener('abort', onAbort)
@@ -113,19 +120,30 @@ export class Programs {
     const loop = `${process.name} ${key}`
     if (this.#loops.has(loop)) return
     this.#loops.add(loop)
-    do await this.ask(process, key, { wait: true }, this.#drawSaveMs())
+    do
+      await this.ask(
+        process,
+        key,
+        { wait: true, ...movableIn(process, JOBS.indexOf(key) % 2 === 0) },
+        this.#drawSaveMs(),
+      )
     while (this.#checker.broken.length === 0 && process.instances.some(isOffered))
     this.#loops.delete(loop)
   }
 
   #visit(process: Process): void {
-    if (process.isEarlier || !process.instances.some(({ handle }) => handle !== undefined)) return
+    if (!process.instances.some(({ handle }) => handle !== undefined)) return
     const [random, { clock }] = [this.#random, process]
     const open = async (key: string) => {
       const patience = new AbortController()
       const wait = random.chance(0.5)
       if (wait) clock.setTimer(() => patience.abort('too late'), random.between(0, 5_000))
-      const grant = await this.ask(process, key, { wait, signal: patience.signal }, this.#drawSaveMs())
+      const grant = await this.ask(
+        process,
+        key,
+        { wait, signal: patience.signal, ...movableIn(process, random.chance(0.5)) },
+        this.#drawSaveMs(),
+      )
       if (grant !== undefined)
         clock.setTimer(() => this.release(grant), random.pick([0, 20, 1_000, 3_000, 3_000]))
     }
@@ -135,6 +153,22 @@ export class Programs {
       if (afterMs === 0) void open(key)
       else clock.setTimer(() => void open(key), afterMs)
     }
+  }
+
+  /** Each instance has its own period, so the probes are out of step. */
+  #probeOf(instance: Instance) {
+    const world = this.#world
+    instance.probeFailsUntil = -Infinity
+    const check = () => {
+      const passes = world.now >= Math.max(instance.probeFailsUntil!, world.outageUntil)
+      if (instance.state === (passes ? 'unready' : 'ready')) {
+        world.note(`the probe of instance ${instance.number} ${passes ? 'passes' : 'fails'}`)
+        if (passes) instance.state = 'ready'
+        else world.fail(instance, 'unready')
+      }
+      return passes
+    }
+    return { readiness: { check, periodMs: this.#random.pick([300, 700, 1_500]), fall: 1 } }
   }
 
   #drawSaveMs(): number {

@@ -1,6 +1,6 @@
 import type { LeverSpec } from '../../../../src/index.ts'
 import type { SeededRandom } from '../../../../src/testing/index.ts'
-import type { Checker } from './checker.ts'
+import type { Checker, Split } from './checker.ts'
 import { VERSIONS, WEIGHTS, type Programs } from './programs.ts'
 import { addressOf, type Instance, type Process, type World } from './world.ts'
 
@@ -12,11 +12,12 @@ export class Steps {
   readonly #checker: Checker
   readonly #programs: Programs
   readonly #random: SeededRandom
+  /** Lets time pass under the eyes of the checker. */
+  readonly #run: (ms: number) => Promise<void>
   #linksBusyUntil = -1
-  /** When the last lever ends. */
-  leversEndAt = 0
 
-  constructor(world: World, checker: Checker, programs: Programs) {
+  constructor(world: World, checker: Checker, programs: Programs, run: (ms: number) => Promise<void>) {
+    this.#run = run
     this.#world = world
     this.#checker = checker
     this.#programs = programs
@@ -38,22 +39,34 @@ export class Steps {
         'flap',
         'flap',
       ] as const),
-      ...(['drain', 'stop', 'kill', 'restart', 'ban', 'shift', 'blind', 'relaunch'] as const),
+      ...(['drain', 'stop', 'kill', 'restart', 'ban', 'shift', 'blind', 'relaunch', 'outage'] as const),
     ]
-    const rough = ['pause', 'pause', 'split', 'split', 'lag', 'lag', 'race', 'race', 'race'] as const
+    const rough = [
+      'pause',
+      'pause',
+      'split',
+      'split',
+      'lag',
+      'lag',
+      'race',
+      'race',
+      'race',
+      'vanish',
+    ] as const
     await this[this.#random.pick(this.#world.story.isGentle ? gentle : [...gentle, ...rough])]()
   }
 
   /** Three of four processes have an instance. The others only call. */
-  async start(host: number, oldId?: string): Promise<void> {
+  async start(host: number, oldId?: string, seed?: number): Promise<Process> {
     const isEarlier = this.#world.story.createEarlier !== undefined && host > 0 && this.#random.chance(0.35)
-    const process = await this.#world.start(host, isEarlier, oldId)
+    const process = await this.#world.start(host, isEarlier, oldId, seed)
     if (host < 2 || this.#random.chance(0.75)) this.#programs.offer(process)
+    return process
   }
 
-  async scaleUp(): Promise<void> {
+  async scaleUp(count = this.#random.pick([1, 1, 3])): Promise<void> {
     const free = this.#hosts.filter((host) => !this.#world.alive.some((each) => each.host === host))
-    for (const host of free.slice(0, this.#random.pick([1, 1, 3]))) await this.start(host)
+    for (const host of free.slice(0, count)) await this.start(host)
   }
 
   async roll(): Promise<void> {
@@ -105,6 +118,10 @@ export class Steps {
   flap(): void {
     const instance = this.#instance('is unready')
     if (instance === undefined) return
+    if (instance.probeFailsUntil !== undefined) {
+      instance.probeFailsUntil = this.#world.now + this.#random.pick([500, 2_000, 4_000])
+      return
+    }
     this.#world.fail(instance, 'unready')
     instance.handle!.setState('unready')
     const recover = () => {
@@ -114,6 +131,54 @@ export class Steps {
       instance.handle!.clearState()
     }
     instance.process.clock.setTimer(recover, this.#random.pick([0, 3, 100, 1_000, 4_000]))
+  }
+
+  /** The database is down. All probes fail, and no holder can save. A stop can wait for that. */
+  outage(): void {
+    const world = this.#world
+    world.outageUntil = Math.max(world.outageUntil, world.now + this.#random.pick([1_000, 4_000]))
+    world.note(`the database is down until ${world.outageUntil}`)
+  }
+
+  /**
+   * Hosts lose their power, so no dial proves that their nodes have died. Each is down before the next one goes, and may be replaced.
+   * The last release would count them until their purge.
+   */
+  async vanish(count = 1): Promise<void> {
+    const world = this.#world
+    const downMs = world.times.downPeriodMs + world.newsMs
+    for (let done = 0; done < count && world.story.createEarlier === undefined; done++) {
+      const process = this.#pick(world.awake.filter(({ host }) => host > 0))
+      // Otherwise it could be one of several that are lost at once.
+      if (process === undefined || (world.recentTroubles.length > 0 && world.awake.length < 6)) return
+      await this.#run(world.newsMs + 5_000)
+      if (process.state !== 'running') return
+      world.note(`host ${process.host} vanishes`)
+      world.lostHosts.push(process.host)
+      world.net.isolate(addressOf(process.host))
+      world.kill(process)
+      this.#checker.counts.vanished++
+      if (this.#random.chance(0.5)) await this.scaleUp()
+      await this.#run(downMs)
+    }
+  }
+
+  /** In a calm cluster: a long split, in which a process on the smaller side restarts. */
+  async restartInSplit(): Promise<void> {
+    const world = this.#world
+    const { downPeriodMs } = world.times
+    const side = world.awake.filter(({ host, isEarlier }) => host > 0 && !isEarlier).slice(0, 2)
+    if (side.length < 2 || world.awake.length < 5) return
+    const [leaving, staying] = side
+    const until = world.now + 3 * downPeriodMs + 3 * world.newsMs + 10_000
+    const split = this.#cut('both ways', [leaving.host, staying.host], until)
+    await this.#run(this.#random.pick([0.1, 0.4, 0.7, 1.2, 2]) * downPeriodMs)
+    if (this.#random.chance(0.5)) this.stop(leaving)
+    else this.kill(leaving)
+    while (leaving.state !== 'dead') await this.#run(100)
+    const id = this.#random.pick([leaving.id, undefined])
+    this.#checker.joinsSplit(await this.start(leaving.host, id, staying.host), staying, split)
+    await this.#run(Math.max(0, until - world.now))
   }
 
   drain(instance = this.#instance('is chosen')): void {
@@ -189,29 +254,42 @@ export class Steps {
     const ms = share * world.times.downPeriodMs
     world.note(`${process.name} pauses for ${ms} ms`)
     process.clock.stall(ms)
+    if (share >= 0.4) process.wokeAt = world.now + ms
     const parts = (one: number, other: number) => share > 0.1 && [one, other].includes(process.host)
     world.troubles.push({ until: world.now + ms, parts })
   }
 
   split(kind = this.#random.pick(['both ways', 'both ways', 'inwards', 'outwards', 'one link'])): void {
     const world = this.#world
-    const { net, now, times } = world
+    const { now, times } = world
     if (now <= this.#linksBusyUntil) return
     const hosts = world.alive.map(({ host }) => ({ host, rank: this.#random.next() }))
     const shuffled = hosts.sort((a, b) => a.rank - b.rank).map(({ host }) => host)
     const count =
       kind === 'one link' ? 1 : this.#random.pick([1, Math.ceil(hosts.length / 3), hosts.length >> 1])
     const side = shuffled.slice(0, count)
-    const rest =
-      kind === 'one link' ? shuffled.slice(1, 2) : this.#hosts.filter((host) => !side.includes(host))
     const until = now + this.#random.pick([0.05, 0.4, 0.7, 1.5, 3]) * times.downPeriodMs
+    this.#cut(kind, side, until, kind === 'one link' ? shuffled.slice(1, 2) : undefined)
+  }
+
+  #cut(kind: string, side: number[], until: number, others?: number[]): Split {
+    const world = this.#world
+    const { net, now } = world
+    // Further hosts may replace those that vanish.
+    const rest =
+      others ??
+      Array.from({ length: this.#hosts.at(-1)! + 9 }, (_, host) => host).filter(
+        (host) => !side.includes(host),
+      )
+    const split = { deaf: side, from: now, until }
     world.note(`the hosts ${side.join()} are cut from ${rest.join()}, ${kind}, until ${until}`)
     if (kind !== 'outwards') net.oneWay(rest.map(addressOf), side.map(addressOf))
     if (kind !== 'inwards') net.oneWay(side.map(addressOf), rest.map(addressOf))
-    if (kind === 'both ways' || kind === 'inwards') this.#checker.split({ deaf: side, from: now, until })
-    net.clock.setTimer(() => net.heal(), until - now)
+    if (kind === 'both ways' || kind === 'inwards') this.#checker.split(split)
+    net.clock.setTimer(() => world.heal(), until - now)
     this.#linksBusyUntil = until
     world.troubles.push({ until, parts: (one, other) => side.includes(one) !== side.includes(other) })
+    return split
   }
 
   /** The messages of one host are slow, so it hears all news late. */
@@ -230,7 +308,9 @@ export class Steps {
 
   /** A few more than the size, for rollouts. */
   get #hosts(): number[] {
-    return Array.from({ length: this.#world.story.size + 2 }, (_, host) => host)
+    const { story, lostHosts } = this.#world
+    const hosts = Array.from({ length: story.size + 2 + lostHosts.length }, (_, host) => host)
+    return hosts.filter((host) => !lostHosts.includes(host))
   }
 
   #pick<T>(choices: readonly T[]): T | undefined {
@@ -252,6 +332,6 @@ export class Steps {
     this.#world.note(`${process.name} pulls ${JSON.stringify(terms)} for ${forMs} ms`)
     record?.(this.#world.now + forMs)
     process.registry.levers.pull({ ...terms, reason, forMs } as LeverSpec)
-    this.leversEndAt = Math.max(this.leversEndAt, this.#world.now + forMs)
+    this.#world.leversEndAt = Math.max(this.#world.leversEndAt, this.#world.now + forMs)
   }
 }

@@ -15,7 +15,7 @@ export interface Story {
   readonly loss: number
   readonly maxDelayMs: number
   readonly steps: number
-  /** Starts a node of the last release. */
+  /** Starts a node of the last release. It has no movable holds, and counts only the nodes of the service in a split. */
   readonly createEarlier?: typeof createRegistry
 }
 
@@ -27,6 +27,8 @@ export interface Instance {
   /** Undefined until `serve` has resolved. */
   handle?: RegistrationHandle
   state: 'ready' | 'unready' | 'stopped'
+  /** Defined if a readiness probe decides its state. */
+  probeFailsUntil?: number
   /** When it last ceased to be ready. */
   failedAt: number
   /** When it was last seen registered. */
@@ -47,12 +49,20 @@ export interface Process {
   endedAt: number
   /** Until then, a freeze or a lever for this node changes its lookups. */
   blindUntil: number
+  /** When its last pause of about half of the down period or more ended. */
+  wokeAt: number
+  /** How many nodes have ended while it could not hear them. It cannot tell them from the other side of a split. */
+  unseenEnds: number
 }
 
 export interface Grant {
   readonly process: Process
   readonly hold: Hold
+  /** Reading `hold.signal` is an act of the program, which a paused process cannot do. */
+  readonly signal: AbortSignal
+  readonly isMovable: boolean
   readonly at: number
+  abortedAt: number
   /** It belongs to one of these. There are several only if the lookups of its node were blind. */
   readonly instances: readonly Instance[]
   endedAt: number
@@ -85,6 +95,12 @@ export class World {
   readonly open = new Set<Grant>()
   readonly troubles: Trouble[] = []
   readonly bans: Ban[] = []
+  /** When the last lever ends. */
+  leversEndAt = 0
+  /** The hosts that have vanished. Nothing answers there any more. */
+  readonly lostHosts: number[] = []
+  /** Until then, the database is down, so no holder can save. */
+  outageUntil = -Infinity
   /** What has happened, for the message of a failure. */
   readonly diary: string[] = []
   /** A change reaches all nodes within this time, also if its message is lost. */
@@ -122,11 +138,11 @@ export class World {
     this.diary.push(`${this.now.toFixed(1)} ${text}`)
   }
 
-  async start(host: number, isEarlier: boolean, oldId?: string): Promise<Process> {
+  async start(host: number, isEarlier: boolean, oldId?: string, seed?: number): Promise<Process> {
     const { net, story } = this
     const name = `p${this.processes.length}`
     const [id, clock, random] = [oldId ?? name, net.clock.node(), net.random.fork(name)]
-    const join = [...new Set([0, Math.floor(random.between(1, story.size))])].map(addressOf)
+    const join = [...new Set([0, seed ?? Math.floor(random.between(1, story.size))])].map(addressOf)
     const transport = net.transport({ id, address: addressOf(host), join, clock, random: random.fork('net') })
     const { rest } = splitCreateRegistryOptions({ profile: story.profile, transport })
     const create = isEarlier ? story.createEarlier! : createRegistry
@@ -141,7 +157,7 @@ export class World {
     })
     const process: Process = {
       ...{ name, id, host, isEarlier, registry, clock, transport, instances: [], state: 'running' },
-      ...{ startedAt: this.now, endedAt: Infinity, blindUntil: -Infinity },
+      ...{ startedAt: this.now, endedAt: Infinity, blindUntil: -Infinity, wokeAt: -Infinity, unseenEnds: 0 },
     }
     this.processes.push(process)
     this.note(`${name} starts on host ${host} as ${id}${isEarlier ? ', with the last release' : ''}`)
@@ -153,11 +169,18 @@ export class World {
     this.note(`${process.name} ends`)
     process.state = 'dead'
     process.endedAt = this.now
+    for (const other of this.alive)
+      if (this.recentTroubles.some(({ parts }) => parts(process.host, other.host))) other.unseenEnds++
     for (const grant of this.open) if (grant.process === process) this.end(grant)
     for (const instance of process.instances) this.fail(instance, 'stopped')
     process.transport.crash()
     process.clock.kill()
     void process.registry.close()
+  }
+
+  heal(): void {
+    this.net.heal()
+    this.net.isolate(this.lostHosts.map(addressOf))
   }
 
   fail(instance: Instance, state: 'unready' | 'stopped'): void {
@@ -170,8 +193,8 @@ export class World {
   }
 
   /** The instance to which a call with this key goes. */
-  routeOf({ registry }: Process, key: string): Instance | undefined {
-    const result = registry.lookup('Docs', undefined, { balance: 'owner', key })
+  routeOf({ registry }: Process, key: string, balance: 'owner' | 'hash' = 'owner'): Instance | undefined {
+    const result = registry.lookup('Docs', undefined, { balance, key })
     return result.ok ? this.instances[result.service.metadata['number'] as number] : undefined
   }
 }

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { keysOf, routeOf, take, withFleet } from '../../holds/fleet.ts'
+import { serve } from '../../../../src/service/index.ts'
+import { DOCS, KEYS, keysOf, routeOf, take, withFleet } from '../../holds/fleet.ts'
 import { examine, expectOnly, summariesOf } from './examined.ts'
 
 test('any node names a hold that was told to end, until its release', () =>
@@ -42,3 +43,52 @@ test('a view counts all overdue holds of an instance that has ended, and has a f
     expect([summary, evidence.length]).toEqual([expect.stringContaining(`${keys.length} keys`), 3])
     expect(JSON.stringify(examination.views[1]?.overdueHolds).length).toBeLessThan(1_000)
   }))
+
+test('any node reports keys that have been uneven for minutes, and names the option movable', () =>
+  withFleet(1, async ({ net, nodes: [a], join }) => {
+    const holds = await net.settle(Promise.all(KEYS.map((key) => a!.registry.hold('Docs', key))))
+    await net.run(180_000)
+    const [b, caller] = [await join('b'), await join('caller')]
+    const instance = b.registry.register(DOCS)
+    const share = () => KEYS.filter((key) => routeOf(b, key, 'hash') === b.id)
+    await net.run(100_000)
+    expect(summariesOf(await examine(caller))).toEqual([])
+    await net.run(30_000)
+    expect(expectOnly(await examine(caller), 'keys-uneven')).toMatchObject({
+      severity: 'warning',
+      summary: 'the held keys of Docs have been spread unevenly for minutes',
+      evidence: [
+        `a holds 60 keys, and the hash gives it ${60 - share().length}`,
+        `b holds 0 keys, and the hash gives it ${share().length}`,
+      ],
+      advice: expect.stringContaining('movable') as unknown,
+      service: 'Docs',
+    })
+
+    // An instance that was away has had no time yet.
+    instance.setState('unready')
+    await net.run(5_000)
+    instance.clearState()
+    await net.run(5_000)
+    expect(summariesOf(await examine(caller))).toEqual([])
+    await net.run(130_000)
+    expectOnly(await examine(caller), 'keys-uneven')
+
+    const moved = share().slice(0, share().length / 2 + 1)
+    for (const hold of holds) if (moved.includes(hold.key)) hold.release()
+    for (const key of moved) await take(b, key)
+    await net.run(130_000)
+    expect(summariesOf(await examine(caller))).toEqual([])
+  }))
+
+test.each([
+  ['a few jobs that stay with the first worker', 6, 0],
+  ['keys that wait for the end of an observation', 60, 600_000],
+])('%s are no finding', (_, count, observeMs) =>
+  withFleet(1, async ({ net, nodes: [a], join }) => {
+    await net.settle(Promise.all(KEYS.slice(0, count).map((key) => a!.registry.hold('Docs', key))))
+    serve((await join('b')).registry, DOCS, () => undefined, { observeMs }).catch(() => undefined)
+    await net.run(180_000)
+    expect(summariesOf(await examine(a!))).toEqual([])
+  }),
+)

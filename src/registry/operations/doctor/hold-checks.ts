@@ -27,7 +27,7 @@ export function overdueHolds(services: Holds['services'], now: number): ViewedHo
 }
 
 /** The time shows that it has lasted. So one look is enough. */
-export const holdOverdue: Check = (_earlier, later) =>
+const holdOverdue: Check = (_earlier, later) =>
   later.views.flatMap((view) =>
     (view.overdueHolds ?? []).map(({ service, count, oldest }) => ({
       code: 'hold-overdue',
@@ -43,3 +43,20 @@ export const holdOverdue: Check = (_earlier, later) =>
       service,
     })),
   )
+
+const keysUneven: Check = (_earlier, later) =>
+  (later.own?.unevenKeys ?? []).map(({ service, instances }) => ({
+    code: 'keys-uneven',
+    severity: 'warning',
+    summary: `the held keys of ${short(service)} have been spread unevenly for minutes`,
+    evidence: instances.map(
+      ({ node, held, share }) =>
+        `${later.nameOf(node)} holds ${countOf(held, 'key')}, and the hash gives it ${share}`,
+    ),
+    cause: 'A held key stays with its holder, so an instance that starts later gets only new keys.',
+    advice: 'Give the holds the option movable, so that their keys follow the hash.',
+    nodes: [...new Set(instances.map(({ node }) => node))],
+    service,
+  }))
+
+export const HOLD_CHECKS: readonly Check[] = [holdOverdue, keysUneven]

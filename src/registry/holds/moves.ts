@@ -1,0 +1,120 @@
+import { outsideRequests } from '../../base/context.ts'
+import type { Timer } from '../../base/time/clock.ts'
+import { inBackground } from '../../base/time/system.ts'
+import type { RegistryNode } from '../api/node.ts'
+import { hashText } from '../balance/hash.ts'
+import { instanceId, type ServiceEntry } from '../definition/instance.ts'
+import { allClaims } from '../state/claims.ts'
+import type { OwnHold } from './own-hold.ts'
+import type { Standing } from './standing.ts'
+
+/** Each move costs the holder a save, and the next one a load. So the releases set the pace. */
+const MAX_OPEN = 32
+/** What an instance within its `observeMs` gets of its share of the keys. */
+const SAMPLE = { share: 1 / 4, leastKeys: 3, seed: 0x51ed270b }
+
+/** From 0 to 1. The keys with the lowest points form the sample, so all holders choose the same ones. */
+const pointOf = (key: string): number => hashText(key, SAMPLE.seed) / 2 ** 32
+
+type MovesParts = Pick<RegistryNode, 'tracker' | 'clock' | 'afterEvents'>
+
+interface HeldService {
+  readonly name: string
+  readonly holds: readonly OwnHold[]
+}
+
+/** Tells the movable holds of one service to end when the hash gives their keys to another instance. */
+export class Moves {
+  readonly #parts: MovesParts
+  readonly #service: HeldService
+  readonly #standing: Pick<Standing, 'map' | 'movesTo'>
+  readonly #tell: (hold: OwnHold, target: ServiceEntry) => void
+  /** Told to move, and not released yet. */
+  readonly #open = new Set<OwnHold>()
+  /** These may have to move. Each is checked when its turn has come. */
+  #waiting = new Set<OwnHold>()
+  /**
+   * The highest point in the sample of each instance, by its id. It is found once. Keys that have moved may be free by now, and
+   * others must not follow in their place.
+   */
+  readonly #samples = new Map<string, number>()
+  #timer: Timer | undefined
+  #isOutdated = false
+  #isStopped = false
+
+  constructor(
+    parts: MovesParts,
+    service: HeldService,
+    standing: Pick<Standing, 'map' | 'movesTo'>,
+    tell: (hold: OwnHold, target: ServiceEntry) => void,
+  ) {
+    this.#parts = parts
+    this.#service = service
+    this.#standing = standing
+    this.#tell = tell
+  }
+
+  /** The hash, or what an instance takes, may have changed. */
+  reviewSoon(): void {
+    this.#isOutdated = true
+    this.#goOnSoon()
+  }
+
+  released(hold: OwnHold): void {
+    this.#waiting.delete(hold)
+    if (this.#open.delete(hold) && this.#waiting.size > 0) this.#goOnSoon()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+  }
+
+  /** In a later turn, so that holders that release at once do not block the process with all their keys. */
+  #goOnSoon(): void {
+    const { clock, afterEvents } = this.#parts
+    const goOn = (): void => afterEvents(() => this.#goOn())
+    if (!this.#isStopped) this.#timer ??= outsideRequests(() => inBackground(clock).setTimer(goOn, 0))
+  }
+
+  #goOn(): void {
+    this.#timer = undefined
+    if (this.#isOutdated) this.#findWaiting()
+    let room = MAX_OPEN - this.#open.size
+    for (const hold of this.#waiting) {
+      if (room === 0 || this.#isStopped) return
+      this.#waiting.delete(hold)
+      const target = this.#targetOf(hold)
+      if (target === undefined) continue
+      room--
+      this.#open.add(hold)
+      this.#tell(hold, target)
+    }
+  }
+
+  #findWaiting(): void {
+    this.#isOutdated = false
+    for (const id of this.#samples.keys()) if (!this.#standing.map.ready.has(id)) this.#samples.delete(id)
+    this.#waiting = new Set(this.#service.holds.filter((hold) => this.#targetOf(hold) !== undefined))
+  }
+
+  /** Undefined if the hold stays for now. */
+  #targetOf({ key, ref, isMovable, notice }: OwnHold): ServiceEntry | undefined {
+    const owner = isMovable && notice === undefined ? this.#standing.map.ownerOf(key) : undefined
+    if (owner === undefined || (owner.node === this.#parts.tracker.id && owner.ref === ref)) return undefined
+    const moves = this.#standing.movesTo(owner)
+    return moves === 'all' || (moves === 'sample' && pointOf(key) <= this.#sampleOf(owner))
+      ? owner
+      : undefined
+  }
+
+  #sampleOf(instance: ServiceEntry): number {
+    return this.#samples.getOrInsertComputed(instanceId(instance), () => {
+      const { map } = this.#standing
+      const claims = allClaims(this.#parts.tracker, this.#service.name)
+      const share = claims.filter(({ key, isMovable }) => isMovable && map.ownerOf(key) === instance)
+      const points = share.map(({ key }) => pointOf(key)).sort((a, b) => a - b)
+      return Math.max(SAMPLE.share, points[SAMPLE.leastKeys - 1] ?? 1)
+    })
+  }
+}
