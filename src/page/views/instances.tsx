@@ -78,11 +78,13 @@ export interface NoteColumn extends Column<InstanceRow> {
 export function Instances({
   rows,
   first,
+  second,
   last,
   empty,
 }: {
   readonly rows: readonly InstanceRow[]
   readonly first: Column<InstanceRow>
+  readonly second?: Column<InstanceRow> | undefined
   readonly last?: NoteColumn | undefined
   readonly empty: string
 }): VNode {
@@ -90,7 +92,10 @@ export function Instances({
     route: { params },
     setParams,
   } = usePage()
-  const columns = useMemo(() => [first, ...COLUMNS, ...(last ? [last] : [])], [first, last])
+  const columns = useMemo(
+    () => [first, second, ...COLUMNS, last].filter((each) => each !== undefined),
+    [first, second, last],
+  )
   const sort = useSort('State')
   const ordered = useMemo(() => sorted(rows.toSorted(first.compare), columns, sort), [rows, columns, sort])
   const apply = (some: readonly InstanceRow[], filter: Filter): readonly InstanceRow[] =>

@@ -3,10 +3,11 @@ import { useMemo, useState } from 'preact/hooks'
 import type { Explanation } from '../../registry/api/lookups.ts'
 import type { InstanceRow } from '../data/catalog.ts'
 import { counted, number, timeOfDay } from '../data/format.ts'
-import { hrefOf } from '../data/route.ts'
+import { hrefOf, type Params } from '../data/route.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Copy, Panel, Tag, ViewTitle } from '../ui/parts.tsx'
 import { useRead, type Reading } from '../ui/use-read.ts'
+import { Holders, keysColumn } from './held-keys.tsx'
 import { BY_NODE, Instances, type NoteColumn } from './instances.tsx'
 import { LeverNotes } from './lever-notes.tsx'
 import { Health, StatesBar, VersionsBar } from './services.tsx'
@@ -16,6 +17,8 @@ import { Timeline } from './timeline.tsx'
 const MAX_FOLLOWED_INSTANCES = 100
 /** One example is shown for each reason and version. The table has the reason of each instance. */
 const MAX_EXAMPLES = 8
+/** No event tells of holds, so the page asks this often, ms. */
+const HOLDS_PERIOD_MS = 5_000
 const NO_ROWS: readonly InstanceRow[] = []
 
 /** What a lookup returns, and the situation of the service in which the page asked. */
@@ -33,17 +36,22 @@ export function ServiceView({ name }: { readonly name: string }): VNode {
   const rows = service?.rows ?? NO_ROWS
   const revision = useRevision(rows)
   const requirement = route.params['requirement']?.trim() ?? ''
+  const key = route.params['key'] ?? ''
   const [asked, setAsked] = useState(0)
   const isFollowed = rows.length <= MAX_FOLLOWED_INSTANCES
   const situation = [revision, status.frozen, status.isolated].join()
   const explain = async (): Promise<Answer> => ({
-    explanations: await api.explain(name, requirement === '' ? {} : { version: requirement }),
+    explanations: await api.explain(name, {
+      ...(requirement && { version: requirement }),
+      ...(key && { balance: 'owner', key }),
+    }),
     situation,
     at: Date.now(),
   })
   const explained = useRead(explain, {
-    key: isFollowed || asked > 0 || requirement !== '' ? requirement : undefined,
+    key: isFollowed || asked > 0 || requirement + key !== '' ? `${requirement}\n${key}` : undefined,
     revision: isFollowed ? `${asked} ${situation} ${status.levers.join()}` : asked,
+    everyMs: isFollowed ? HOLDS_PERIOD_MS : Infinity,
   })
   const answer = explained.value
   const isOld = !isFollowed && answer !== undefined && answer.situation !== situation
@@ -53,6 +61,7 @@ export function ServiceView({ name }: { readonly name: string }): VNode {
     [rows],
   )
   const verdicts = useMemo(() => answer && verdictColumn(answer.explanations, isOld), [answer, isOld])
+  const keys = useMemo(() => answer && keysColumn(answer.explanations), [answer])
   return (
     <>
       <ViewTitle title={name}>
@@ -70,6 +79,7 @@ export function ServiceView({ name }: { readonly name: string }): VNode {
       <Instances
         rows={rows}
         first={BY_NODE}
+        second={keys}
         last={verdicts}
         empty="No node that is up has an instance of this service. The last hour shows what happened."
       />
@@ -81,7 +91,8 @@ export function ServiceView({ name }: { readonly name: string }): VNode {
       )}
       <div class="columns">
         <Panel title="What a lookup returns">
-          <RequirementForm onAsk={() => setAsked(asked + 1)} />
+          <LookupForm onAsk={() => setAsked(asked + 1)} />
+          {key && answer && <Holders of={key} explanations={answer.explanations} />}
           <Verdicts explained={explained} isFollowed={isFollowed} isOld={isOld} />
         </Panel>
         <Timeline service={name} rows={rows} revision={revision} />
@@ -102,29 +113,32 @@ function useRevision(rows: readonly InstanceRow[]): number {
   }, [rows])
 }
 
-function RequirementForm({ onAsk }: { readonly onAsk: () => void }): VNode {
+function LookupForm({ onAsk }: { readonly onAsk: () => void }): VNode {
   const { route, setParams } = usePage()
-  const current = route.params['requirement'] ?? ''
-  const [draft, setDraft] = useState<string>()
+  const [drafts, setDrafts] = useState<Params>({})
   const submit = (event: Event): void => {
     event.preventDefault()
-    setParams({ requirement: draft ?? current })
-    setDraft(undefined)
+    setParams(drafts)
+    setDrafts({})
     onAsk()
   }
+  const field = (label: string, name: string, placeholder: string): VNode => (
+    <label class="words">
+      {label}
+      <input
+        type="text"
+        autocomplete="off"
+        spellcheck={false}
+        placeholder={placeholder}
+        value={drafts[name] ?? route.params[name] ?? ''}
+        onInput={({ currentTarget }) => setDrafts({ ...drafts, [name]: currentTarget.value })}
+      />
+    </label>
+  )
   return (
     <form class="fields" onSubmit={submit}>
-      <label class="words">
-        Requirement
-        <input
-          type="text"
-          autocomplete="off"
-          spellcheck={false}
-          placeholder="any version, or ~> 2.1"
-          value={draft ?? current}
-          onInput={({ currentTarget }) => setDraft(currentTarget.value)}
-        />
-      </label>
+      {field('Requirement', 'requirement', 'any version, or ~> 2.1')}
+      {field('Key', 'key', 'to find its holder')}
       <button type="submit">Explain</button>
     </form>
   )
@@ -198,7 +212,10 @@ function Verdicts({
         </p>
       ) : (
         !isFollowed && (
-          <p class="soft">This service is large, so the page asks only when you press Explain.</p>
+          <p class="soft">
+            This service is large, so the page asks only when you press Explain.
+            {answer && ` This answer is from ${timeOfDay(answer.at)}.`}
+          </p>
         )
       )}
       <ul class="lines" id="explanations">
