@@ -25,7 +25,8 @@ async function work(): Promise<void> {
     using hold = await registry.hold(Reports, 'report', { wait: true })
     if (hold === undefined) return
     while (!hold.signal.aborted) {
-      const due = nextDue()
+      const due = await retrying(nextDue, hold.signal)
+      if (due === undefined) break
       if (due <= Date.now()) await report(due)
       else await sleep(due - Date.now(), undefined, { signal: hold.signal }).catch(() => undefined)
     }
@@ -43,6 +44,21 @@ async function report(due: number): Promise<void> {
   console.log(`writing the report of ${new Date(due).toISOString()}`)
   await sleep(100) // stands for the work
   // Rarely, a key has two holders. The primary key lets only one of them write.
-  const insert = database.prepare('INSERT INTO reports VALUES (?, ?) ON CONFLICT DO NOTHING')
-  if (insert.run(due, process.pid).changes === 0) console.log('the database refused a stale write')
+  const insert = 'INSERT INTO reports VALUES (?, ?) ON CONFLICT DO NOTHING'
+  // It goes on after an abort, because an outage of the database also fails the probes of all workers.
+  const saved = await retrying(() => database.prepare(insert).run(due, process.pid))
+  if (saved?.changes === 0) console.log('the database refused a stale write')
+}
+
+/** Returns undefined if the signal aborts first. */
+async function retrying<Result>(query: () => Result, signal?: AbortSignal): Promise<Result | undefined> {
+  while (signal?.aborted !== true) {
+    try {
+      return query()
+    } catch (error) {
+      console.error('the database has failed, so this worker tries again:', error)
+      await sleep(500)
+    }
+  }
+  return undefined
 }

@@ -1,4 +1,5 @@
 import { addAbortListener } from 'node:events'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Hocuspocus, type Document } from '@hocuspocus/server'
 import type { Hold } from 'rollcall'
 import { serve, startRegistry } from 'rollcall/service'
@@ -11,6 +12,8 @@ import { Store } from './store.ts'
 //   ROLLCALL_JOIN=127.0.0.1:7400 node examples/documents/server.ts documents.db
 //   ROLLCALL_JOIN=127.0.0.1:7400 node examples/documents/server.ts documents.db 1.0.1
 //   node examples/documents/edit.ts ws://127.0.0.1:8080 readme 'Hello'
+
+const RETRY_MS = 500
 
 const [file = 'documents.db', version = '1.0.0'] = process.argv.slice(2)
 const Documents = { name: 'Documents', version }
@@ -29,15 +32,18 @@ const hocuspocus = new Hocuspocus<{ socket: WebSocket }>({
   },
   // Hocuspocus loads a document once for all its clients, so they share the hold.
   async onLoadDocument({ document }) {
-    const hold = await registry.hold(Documents, document.name).catch((error: unknown) => {
-      // Its clients connect again, and the proxy then chooses again.
+    try {
+      const hold = await registry.hold(Documents, document.name, { movable: true })
+      holds.set(document, hold)
+      // Hocuspocus destroys a document when its last client has gone and it is saved, or if it cannot be loaded.
+      document.on('destroy', () => hold.release())
+      store.load(document)
+    } catch (error) {
+      // Its clients connect again, and the proxy then chooses again. After a failed load, the database gets a pause first.
+      if (holds.has(document)) await sleep(RETRY_MS)
       for (const socket of sockets.clients) if (routes.get(socket) === document.name) socket.terminate()
       throw error
-    })
-    holds.set(document, hold)
-    // Hocuspocus destroys a document when its last client has gone and it is saved, or if it cannot be loaded.
-    document.on('destroy', () => hold.release())
-    store.load(document)
+    }
   },
   // Not `close`: that waits for an answer, so one silent client would delay the handover.
   async connected({ connection, context }) {
@@ -45,11 +51,18 @@ const hocuspocus = new Hocuspocus<{ socket: WebSocket }>({
     const leave = addAbortListener(signal, () => context.socket.terminate())
     connection.onClose(() => leave[Symbol.dispose]())
   },
+  // Hocuspocus does not repeat a failed save. Until this hook ends, the document stays in memory, and its key stays held.
   async onStoreDocument({ document }) {
-    // Rarely, a key has two holders. Yjs can merge what the other one has saved.
-    while (!store.save(document)) {
-      console.log(`the store refused a stale write of ${document.name}`)
-      store.load(document)
+    for (;;) {
+      try {
+        if (store.save(document)) return
+        // Rarely, a key has two holders. Yjs can merge what the other one has saved.
+        console.log(`the store refused a stale write of ${document.name}`)
+        store.load(document)
+      } catch (error) {
+        console.error(`cannot save ${document.name}, and tries again:`, error)
+        await sleep(RETRY_MS)
+      }
     }
   },
 })

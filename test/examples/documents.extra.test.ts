@@ -2,8 +2,9 @@ import { HocuspocusProvider } from '@hocuspocus/provider'
 import { expect, onTestFinished } from 'vitest'
 import { applyUpdate, Doc } from 'yjs'
 import { openDocument } from '../../examples/documents/client.ts'
-import { createRegistry } from '../../src/index.ts'
+import { createRegistry, type Registry } from '../../src/index.ts'
 import { CLUSTER } from '../support/cluster-name.ts'
+import { freePort } from '../support/free-port.ts'
 import { startStopwatch } from '../support/stopwatch.ts'
 import { onUnix } from '../support/systems.ts'
 import { waitFor } from '../support/wait-for.ts'
@@ -55,18 +56,13 @@ async function setUp() {
     return linesOf(document).sort()
   }
   const staleWrites = () => runs.flatMap(({ lines }) => lines.filter((line) => line.includes('stale write')))
-  return { url: `ws://${host}`, database, registry, start, stored, staleWrites }
+  return { url: `ws://${host}`, database, registry, joined, start, stored, staleWrites }
 }
 
-onUnix('signals')('no edit is lost in a scale-up, a rolling restart and a kill', async ({ annotate }) => {
-  const { url, database, registry, start, stored, staleWrites } = await setUp()
-  const servers = await Promise.all([start(), start(), start()])
-  database.exec(`CREATE TABLE saves (name, server);
-    CREATE TRIGGER first AFTER INSERT ON documents BEGIN INSERT INTO saves VALUES (new.name, new.server); END;
-    CREATE TRIGGER later AFTER UPDATE ON documents BEGIN INSERT INTO saves VALUES (new.name, new.server); END`)
-
-  let [edits, disconnects] = [0, 0]
-  const documents = NAMES.map((name) => ({
+/** Opens each document in two clients, which keep typing. */
+async function typeInto(url: string, names: readonly string[]) {
+  const counts = { edits: 0, disconnects: 0 }
+  const documents = names.map((name) => ({
     name,
     clients: [forTest(openDocument(url, name)), forTest(openDocument(url, name))] as const,
     written: [] as string[],
@@ -75,7 +71,7 @@ onUnix('signals')('no edit is lost in a scale-up, a rolling restart and a kill',
   function editAll(): () => boolean {
     let missing = documents.flatMap(({ clients, written }) =>
       clients.map((client, at) => {
-        const line = `<${++edits}>`
+        const line = `<${++counts.edits}>`
         write(client, line)
         written.push(line)
         return { line, text: clients[1 - at]!.document.getText() }
@@ -90,18 +86,69 @@ onUnix('signals')('no edit is lost in a scale-up, a rolling restart and a kill',
   await allWork()
   const typing = setInterval(editAll, EDIT_PERIOD_MS)
   onTestFinished(() => clearInterval(typing))
-  for (const { clients } of documents) for (const each of clients) each.on('disconnect', () => disconnects++)
+  for (const { clients } of documents)
+    for (const each of clients) each.on('disconnect', () => counts.disconnects++)
+  return { documents, counts, allWork, stopTyping: () => clearInterval(typing) }
+}
+
+/** Waits until each of these open documents is held by the server to which the hash gives it. Returns those servers. */
+const settled = (registry: Registry, names: readonly string[]) =>
+  waitFor(() =>
+    names.map((key) => {
+      const holders = registry
+        .explain('Documents', '*', { balance: 'owner', key })
+        .filter(({ heldSince }) => heldSince)
+      const result = registry.lookup('Documents', '*', { balance: 'hash', key })
+      const owner = result.ok ? result.service.node : undefined
+      expect(holders.map(({ node }) => node)).toEqual([owner])
+      return owner
+    }),
+  )
+
+onUnix('signals')(
+  'three servers end evenly loaded after a restart in place and a scale-up, and lose no edit',
+  async ({ annotate }) => {
+    const { url, registry, joined, start, stored, staleWrites } = await setUp()
+    const names = Array.from({ length: 36 }, (_, at) => `note ${at}`)
+    const places = [await freePort(), await freePort()].map((port) => ({
+      ...joined,
+      ROLLCALL_LISTEN: `127.0.0.1:${port}`,
+    }))
+    const servers = await Promise.all(places.map((env) => start('1.0.0', env)))
+    const { documents, counts, allWork, stopTyping } = await typeInto(url, names)
+    for (const [at, env] of places.entries()) {
+      await stop(servers[at]!)
+      await allWork()
+      servers[at] = await start('1.0.1', env)
+      await allWork()
+    }
+    servers.push(await start('1.0.1'))
+    await waitFor(() => expect(registry.lookupAll('Documents')).toHaveLength(3))
+    const holders = await settled(registry, names)
+    const loads = [...Map.groupBy(holders, (node) => node).values()].map(({ length }) => length)
+    expect(loads).toHaveLength(3)
+    stopTyping()
+    await allWork()
+    await Promise.all(servers.map(stop))
+    for (const { name, written } of documents) expect(stored(name)).toEqual(written.sort())
+    expect(staleWrites()).toEqual([])
+    await annotate(JSON.stringify({ ...counts, loads }))
+  },
+)
+
+onUnix('signals')('no edit is lost in a scale-up, a rolling restart and a kill', async ({ annotate }) => {
+  const { url, database, registry, start, stored, staleWrites } = await setUp()
+  const servers = await Promise.all([start(), start(), start()])
+  database.exec(`CREATE TABLE saves (name, server);
+    CREATE TRIGGER first AFTER INSERT ON documents BEGIN INSERT INTO saves VALUES (new.name, new.server); END;
+    CREATE TRIGGER later AFTER UPDATE ON documents BEGIN INSERT INTO saves VALUES (new.name, new.server); END`)
+
+  const { documents, counts, allWork, stopTyping } = await typeInto(url, NAMES)
 
   servers.push(...(await Promise.all([start(), start()])))
   await waitFor(() => expect(registry.lookupAll('Documents')).toHaveLength(5))
-  // A further client of an open document reaches its holder, although the hash may now choose a new server.
-  const readers = NAMES.map((name) => forTest(openDocument(url, name)))
-  await waitFor(() =>
-    expect(readers.filter(({ document }) => linesOf(document).length === 0)).toHaveLength(0),
-  )
-  readers.forEach(destroy)
+  await settled(registry, NAMES)
   await allWork()
-  expect(disconnects).toBe(0)
 
   const stopsMs: number[] = []
   for (const old of servers.splice(0)) {
@@ -113,7 +160,7 @@ onUnix('signals')('no edit is lost in a scale-up, a rolling restart and a kill',
   }
   // A stop takes 1 s to settle. A hold that is not released would make it 7 s.
   expect(Math.max(...stopsMs)).toBeLessThan(4_000)
-  expect(disconnects).toBeGreaterThanOrEqual(2 * NAMES.length)
+  expect(counts.disconnects).toBeGreaterThanOrEqual(2 * NAMES.length)
 
   const busiest = database.prepare('SELECT server FROM documents GROUP BY server ORDER BY count(*) DESC')
   const victim = await waitFor(() => {
@@ -121,34 +168,33 @@ onUnix('signals')('no edit is lost in a scale-up, a rolling restart and a kill',
     expect(servers.map(({ pid }) => pid)).toEqual(expect.arrayContaining(pids))
     return servers.find(({ pid }) => pid === pids[0])!
   })
-  const [disconnectsBefore, sinceKillMs] = [disconnects, startStopwatch()]
+  const [disconnectsBefore, sinceKillMs] = [counts.disconnects, startStopwatch()]
   const killedAt = performance.now()
   victim.run.signal('SIGKILL')
   await victim.run.exit()
   await allWork()
   const recoveryMs = Math.round(sinceKillMs())
   const clockMs = Math.round(performance.now() - killedAt)
-  expect(disconnects).toBeGreaterThan(disconnectsBefore)
+  expect(counts.disconnects).toBeGreaterThan(disconnectsBefore)
   expect(recoveryMs).toBeLessThan(1_000)
 
   // The clients stay, so only the stop makes the servers save the last edits.
-  clearInterval(typing)
+  stopTyping()
   await allWork()
   await Promise.all(servers.filter((server) => server !== victim).map(stop))
   for (const { name, written } of documents) expect(stored(name)).toEqual(written.sort())
 
-  // The saves of two servers never alternate, and each server has read the last save of the one before it.
+  // A document may return to a server. But each server has read the last save of the one before it.
   const savers = database.prepare('SELECT server FROM saves WHERE name = ? ORDER BY rowid')
   let moves = 0
   for (const name of NAMES) {
     const pids = savers.all(name).map(({ server }) => server)
     const turns = pids.filter((pid, at) => pid !== pids[at - 1])
-    expect(turns).toEqual([...new Set(pids)])
     expect(turns.length).toBeGreaterThan(1)
     moves += turns.length - 1
   }
   expect(staleWrites()).toEqual([])
-  await annotate(JSON.stringify({ edits, moves, disconnects, stopsMs, recoveryMs, clockMs }))
+  await annotate(JSON.stringify({ ...counts, moves, stopsMs, recoveryMs, clockMs }))
 })
 
 onUnix('signals')('the next server has an edit whose client does not come back', async () => {
@@ -156,13 +202,13 @@ onUnix('signals')('the next server has an edit whose client does not come back',
   const old = await start()
   const client = forTest(openDocument(url, 'readme'))
   await waitFor(() => expect(client.isSynced).toBe(true))
-  await start('1.0.1')
   write(client, 'first')
   await waitFor(() => expect(client.hasUnsyncedChanges).toBe(false))
-  const gone = new Promise((resolve) => client.on('disconnect', resolve))
+  // The document moves with the hash, or else in the stop.
+  const gone = new Promise((resolve) => client.on('disconnect', resolve)).then(() => destroy(client))
+  await start('1.0.1')
   old.run.signal('SIGTERM')
   await gone
-  destroy(client)
 
   const script = new Run('documents/edit.ts', [url, 'readme', 'second'])
   expect(await script.end()).toMatchObject({ code: 0 })
@@ -210,6 +256,63 @@ onUnix('signals')(
     clients.forEach((client, at) => write(client, `side ${at}`))
     await waitFor(() => expect(stored('readme')).toEqual(['side 0', 'side 1']))
     await waitFor(() => expect(staleWrites()).not.toEqual([]))
+  },
+)
+
+const OUTAGE = `CREATE TRIGGER outage BEFORE INSERT ON documents BEGIN SELECT RAISE(FAIL, 'an outage'); END`
+
+onUnix('signals').each(['its client leaves', 'its server stops'])(
+  'a document that cannot be saved keeps its key and its edits, although %s',
+  async (event) => {
+    const { url, database, registry, start, stored } = await setUp()
+    const server = await start()
+    const client = forTest(openDocument(url, 'readme'))
+    await waitFor(() => expect(client.isSynced).toBe(true))
+    database.exec(OUTAGE)
+    write(client, 'confirmed')
+    const failures = () => server.run.lines.filter((line) => line.startsWith('cannot save readme')).length
+    await waitFor(() => expect([client.hasUnsyncedChanges, failures() > 0]).toEqual([false, true]))
+    destroy(client)
+    if (event === 'its server stops') server.run.signal('SIGTERM')
+    const before = failures()
+    await waitFor(() => expect(failures()).toBeGreaterThan(before + 2))
+    expect(registry.tracker.count('$hold')).toBe(1)
+    database.exec('DROP TRIGGER outage')
+    await waitFor(() =>
+      expect([stored('readme'), registry.tracker.count('$hold')]).toEqual([['confirmed'], 0]),
+    )
+  },
+)
+
+onUnix('signals')('a client whose document could not be loaded connects again', async () => {
+  const { url, database, start } = await setUp()
+  await start()
+  database.exec('ALTER TABLE documents RENAME TO away')
+  const client = forTest(openDocument(url, 'readme'))
+  await new Promise((resolve) => client.on('disconnect', resolve))
+  database.exec('ALTER TABLE away RENAME TO documents')
+  await waitFor(() => expect(client.isSynced).toBe(true))
+})
+
+onUnix('signals').each(['a handover', 'a reconnect of one'])(
+  'idle users see each other again at once after %s',
+  async (event) => {
+    const { url, start } = await setUp()
+    const old = await start()
+    const clients = [forTest(openDocument(url, 'readme')), forTest(openDocument(url, 'readme'))]
+    clients.forEach((client, at) => client.setAwarenessField('user', at))
+    const seeEachOther = () =>
+      expect(clients.map(({ awareness }) => awareness!.getStates().size)).toEqual([2, 2])
+    await waitFor(seeEachOther)
+    // Yjs renews an idle state after 15 s, which would hide the fault.
+    for (const { awareness } of clients) clearInterval(awareness!._checkInterval as NodeJS.Timeout)
+    const moved = event === 'a handover' ? clients : clients.slice(1)
+    const gone = moved.map((client) => new Promise((resolve) => client.on('disconnect', resolve)))
+    if (event === 'a handover') await start().then(() => stop(old))
+    else moved[0]!.configuration.websocketProvider.webSocket!.close()
+    await Promise.all(gone)
+    await waitFor(() => expect(clients.map(({ isSynced }) => isSynced)).toEqual([true, true]))
+    await waitFor(seeEachOther)
   },
 )
 

@@ -22,7 +22,7 @@ async function setUp(periodMs: number) {
   }
   const reports = () =>
     database.prepare('SELECT * FROM reports ORDER BY due').all() as { due: number; worker: number }[]
-  return { seed, start, reports }
+  return { seed, database, start, reports }
 }
 
 async function stop(run: Run): Promise<void> {
@@ -97,3 +97,22 @@ onUnix('signals')('the database refuses the second report of two workers that ha
   await Promise.all(workers.map(({ run }) => stop(run)))
   expect(reports()).toHaveLength(workers.flatMap(({ run }) => runsOf(run)).length - refusals())
 })
+
+onUnix('signals')(
+  'a worker that is stopped in an outage of the database keeps its key until it has saved',
+  async () => {
+    const { seed, database, start, reports } = await setUp(PERIOD_MS)
+    const { run } = await start()
+    await waitFor(() => expect(reports()).not.toEqual([]))
+    database.exec(`CREATE TRIGGER outage BEFORE INSERT ON reports BEGIN SELECT RAISE(FAIL, 'an outage'); END`)
+    const failures = () => run.lines.filter((line) => line.startsWith('the database has failed')).length
+    await waitFor(() => expect(failures()).toBeGreaterThan(0))
+    run.signal('SIGTERM')
+    const before = failures()
+    await waitFor(() => expect(failures()).toBeGreaterThan(before + 1))
+    await waitFor(() => expect(seed.tracker.count('$hold')).toBe(1))
+    database.exec('DROP TRIGGER outage')
+    await run.end()
+    expect(reports()).toHaveLength(runsOf(run).length)
+  },
+)
