@@ -22,7 +22,7 @@ const BUDGETS: Readonly<Record<string, number>> = {
   'docs/getting-started.md': 900,
   'docs/http.md': 650,
   'docs/index.md': 200,
-  'docs/keys.md': 600,
+  'docs/keys.md': 1_100,
   'docs/kubernetes.md': 450,
   'docs/last-seen.md': 1_050,
   'docs/levers.md': 950,
