@@ -80,9 +80,9 @@ const REDIAL_MS = { first: 200, most: 2_000 }
 
 /**
  * The pauses before a call that got 421 looks for the owner of its key again, ms. News of a handover is sent at once, so the first
- * one is usually enough. `fetch` makes a second call, and the two together have three repeats as well.
+ * one is usually enough. A real `fetch` makes a second call, and the two together have three repeats as well.
  */
-const OWNER_PAUSES_MS = { own: [50, 100, 200], ofFetch: [150] }
+const OWNER_PAUSES_MS = { usual: [50, 100, 200], ofRealFetch: [150] }
 
 const NONE: readonly string[] = []
 
@@ -122,6 +122,8 @@ export class Call {
   /** An instance has asked not to be called again before this time. */
   #askedUntil = 0
   #retries = 0
+  /** Repeats after a 421. They do not use up `retry.limit`. */
+  #misdirections = 0
   #failovers = 0
   #hasWaited = false
   /** Whether the next `wait` is for a sync of this node, and not for an instance. */
@@ -368,9 +370,14 @@ export class Call {
   /** The instance has not acted on the request (RFC 9110, section 15.5.20), so its method and the option `retry` do not matter. */
   #seekOwner(): number | undefined {
     const { plan, isStreamed } = this.#request
-    const pauseMs = OWNER_PAUSES_MS[plan.isOfFetch === true ? 'ofFetch' : 'own'][this.#retries]
-    if (!followsOwner(plan) || isStreamed || pauseMs === undefined || !this.#admitsRetry(pauseMs))
+    const pausesMs = plan.fetch === 'real' ? OWNER_PAUSES_MS.ofRealFetch : OWNER_PAUSES_MS.usual
+    const pauseMs = pausesMs[this.#retries + this.#misdirections]
+    if (!followsOwner(plan) || isStreamed || pauseMs === undefined || pauseMs >= this.#leftMs)
       return undefined
+    // The one repeat of every `fetch` needs no budget.
+    const isFree = plan.fetch === 'own' && this.#misdirections === 0
+    if (!isFree && !this.#context.budgetOf(this.#event.service).takeRetry(this.#now)) return undefined
+    this.#misdirections++
     this.#endAttempt('answered')
     return pauseMs
   }
@@ -464,15 +471,10 @@ export class Call {
     const askedMs = Math.ceil(this.#askedUntil - this.#now)
     const ownMs = Math.max(retry.afterMs, leastMs)
     const pauseMs = askedMs > ownMs && this.#findUntried() === undefined ? askedMs : ownMs
-    return this.#admitsRetry(pauseMs) ? pauseMs : undefined
-  }
-
-  /** Counts a retry after this pause, if the deadline and the budget allow it. */
-  #admitsRetry(pauseMs: number): boolean {
-    const isAdmitted =
-      pauseMs < this.#leftMs && this.#context.budgetOf(this.#event.service).takeRetry(this.#now)
-    if (isAdmitted) this.#retries++
-    return isAdmitted
+    if (pauseMs >= this.#leftMs || !this.#context.budgetOf(this.#event.service).takeRetry(this.#now))
+      return undefined
+    this.#retries++
+    return pauseMs
   }
 
   #endAttempt(why: AttemptEnd, error?: Error): void {

@@ -4,7 +4,7 @@ import { checkOptions } from '../../base/validation.ts'
 import type { Registry } from '../../registry/registry.ts'
 import { Caller } from './caller.ts'
 import { modernHandler } from './legacy-handler.ts'
-import { DEFAULT_DOMAIN, planOf, REQUEST_FIELDS, resolveFetchOptions } from './options.ts'
+import { followsOwner, DEFAULT_DOMAIN, planOf, REQUEST_FIELDS, resolveFetchOptions } from './options.ts'
 import type { CallPlan, FetchOptions, RequestOptions } from './options.ts'
 import { OtherHosts } from './other-hosts.ts'
 import { globalFetch } from './other-urls.ts'
@@ -40,6 +40,10 @@ export function dispatcher(registry: Registry, options: FetchOptions = {}): Serv
   )
 }
 
+/** Each request of a `fetch` has this header. Another one that has it too only gets fewer repeats after a 421. */
+const isOfFetch = ({ headers }: Dispatcher.DispatchOptions): boolean =>
+  Object.keys(headers ?? {}).some((name) => name.toLowerCase() === 'accept-language')
+
 const Base: typeof Dispatcher = undici().Dispatcher
 
 /** See `dispatcher`. */
@@ -72,9 +76,11 @@ export class ServiceDispatcher extends Base {
       'dispatcher' in options ? ({ ...options, dispatcher: undefined } as never) : options,
     )
     const modern = modernHandler(handler)
-    // The Fetch standard adds this header unless the program sets one. A `fetch` that is not recognised only repeats more often.
-    const isOfFetch = Reflect.get(request.headers ?? {}, 'accept-language') === '*'
-    const exchange = isOfFetch ? this.route.sendOfFetch(request, modern) : this.route.send(request, modern)
+    const exchange = this.route.send(
+      request,
+      modern,
+      followsOwner(this.route.plan) && isOfFetch(request) ? 'real' : undefined,
+    )
     return exchange !== undefined || this.otherHosts.dispatch(request, modern)
   }
 

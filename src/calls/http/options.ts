@@ -70,8 +70,8 @@ export interface CallPlan extends Pick<RequestOptions, (typeof CALL_FIELDS)[numb
   readonly basePath?: string
   /** When `deadlineMs` ends, on the clock of the registry. Redirects share it. Default: it begins with the request. */
   readonly deadlineAt?: number
-  /** The request comes from a real `fetch`, which itself sends it again after a 421. */
-  readonly isOfFetch?: boolean
+  /** Set if the request comes from a `fetch`, which repeats it once after a 421. `own` leaves that to the call. */
+  readonly fetch?: 'own' | 'real'
 }
 
 /** Whether an instance answers 421 to say that the key of the call has another owner. */

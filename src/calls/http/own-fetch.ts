@@ -100,7 +100,7 @@ async function ask(
   const incoming = new Incoming(signal)
   const sent = isStream(body) ? closedIf(body, () => incoming.hasHead) : body
   const request = { origin: url.origin, path: targetOf(url), method, headers, body: sent as never }
-  const exchange = route.send(request, incoming)
+  const exchange = route.send(request, incoming, 'own')
   if (exchange === undefined) return await askHost(route, url, { method, headers, body }, signal)
   const head = await incoming.head
   const hasBody = method !== 'HEAD' && !WITHOUT_BODY.includes(head.status)

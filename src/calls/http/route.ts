@@ -62,7 +62,8 @@ export class Route {
   }
 
   /** Undefined if the request is for another host. A client for one service throws a `CallError` then. */
-  send(request: HttpRequest, handler: CallHandler, plan: CallPlan = this.plan): Exchange | undefined {
+  send(request: HttpRequest, handler: CallHandler, fetch?: CallPlan['fetch']): Exchange | undefined {
+    const plan = fetch !== undefined && followsOwner(this.plan) ? { ...this.plan, fetch } : this.plan
     const { origin = '' } = request
     const find = (): ServiceRef | undefined =>
       this.serviceAt(typeof origin === 'string' ? origin : origin.origin)
@@ -73,15 +74,6 @@ export class Route {
     if (exchange !== undefined || !this.#parts.isBound) return exchange
     const problem = `was redirected to ${printValue(String(origin))}, but a client sends only to its service. With redirect: 'manual', it returns the redirect`
     throw new CallError('ROLLCALL_CALL_FAILED', nameOf(this.service ?? ''), problem, [])
-  }
-
-  /** Like `send`, for the request of a real `fetch`. */
-  sendOfFetch(request: HttpRequest, handler: CallHandler): Exchange | undefined {
-    return this.send(
-      request,
-      handler,
-      followsOwner(this.plan) ? { ...this.plan, isOfFetch: true } : this.plan,
-    )
   }
 
   /** Throws `ROLLCALL_INVALID_ARGUMENT` if two services fit. */

@@ -29,7 +29,7 @@ export async function throughFetch(
   let last: Exchange | undefined
   const dispatch: Dispatcher['dispatch'] = (given, handler) => {
     const [request, modern] = [withOneLength(given), modernHandler(handler)]
-    last = route.sendOfFetch(request, modern)
+    last = route.send(request, modern, 'real')
     return last !== undefined || undici().getGlobalDispatcher().dispatch(request, modern)
   }
   const { signal } = init

@@ -94,7 +94,13 @@ describe('a 421', () => {
     'request of undici': async (registry, body) =>
       (await request(URL, { ...post(body), dispatcher: dispatcher(registry, owner) })).statusCode,
     'fetch with a dispatcher': async (registry, body) =>
-      (await fetch(URL, { ...post(body), dispatcher: dispatcher(registry, owner) } as never)).status,
+      (
+        await fetch(URL, {
+          ...post(body),
+          headers: { 'Accept-Language': 'de' },
+          dispatcher: dispatcher(registry, owner),
+        } as never)
+      ).status,
   }
 
   describe.each(Object.entries(POSTS))('with %s', (_, send) => {
@@ -131,7 +137,12 @@ describe('a 421', () => {
       () => ({ method: 'POST', body: new Blob(['x']).stream(), duplex: 'half' }),
       1,
     ],
-    ['an empty retry budget', { retryBudget: 0, minRetriesPerSecond: 0 }, () => ({}), 1],
+    [
+      'an empty retry budget, which leaves only the repeat of fetch',
+      { retryBudget: 0, minRetriesPerSecond: 0 },
+      () => ({}),
+      2,
+    ],
     ['a deadline within the first pause', { deadlineMs: 50 }, () => ({}), 1],
     ['the balance hash, which has only the repeat of fetch', { balance: 'hash' }, () => ({}), 2],
   ])('with %s is returned', (_, options, init, count) =>
@@ -151,6 +162,22 @@ describe('a 421', () => {
       expect([response.status, requests]).toEqual([421, count])
     }),
   )
+
+  test('does not use up the retries for other failures', async () => {
+    const registry = await localRegistry()
+    const statuses = [421, 503, 503, 200]
+    await addServer(registry, (_, response) => response.writeHead(statuses.shift()!).end())
+    expect((await createFetch(registry, OPTIONS)('service://Web', { key: 'k' })).status).toBe(200)
+  })
+
+  test('is not repeated by a dispatcher whose retry budget is empty', async () => {
+    const registry = await localRegistry()
+    const { requests } = await addServer(registry, says('', 421))
+    await request(URL, {
+      dispatcher: dispatcher(registry, { ...owner, retryBudget: 0, minRetriesPerSecond: 0 }),
+    })
+    expect(requests).toHaveLength(1)
+  })
 
   test('shares its three repeats with other retries', async () => {
     const registry = await localRegistry()
