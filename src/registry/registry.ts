@@ -277,8 +277,8 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
    * It also waits while this node is joining, and while another node that may have taken the key does not answer.
    *
    * The signal of the hold aborts when its instance is not ready any more, when the registry closes, and when it meets an older hold
-   * of the key. It also aborts on the smaller side of a split, and after a pause of half of `downPeriodMs` if another node has an
-   * instance. With `movable`, it aborts when the hash gives the key to another instance. A stop waits for the release until
+   * of the key. It also aborts on the smaller side of a split, and after a pause of half of `downPeriodMs` unless the node is
+   * alone. With `movable`, it aborts when the hash gives the key to another instance. A stop waits for the release until
    * `graceMs`. Levers for one node and a freeze have no effect on holds.
    *
    * Rejects with `ROLLCALL_NOT_OWNER` if the key belongs elsewhere, after half a second in which news of a change may arrive. With
@@ -386,7 +386,7 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
 
   /**
    * Why `lookup` would or would not return each known instance. With a `key`, only the instance that gets this key is
-   * `returned`, and its holder has `heldSince`. Slow if many nodes are down, or many keys are held. Throws as `lookup`.
+   * `returned`, and its holder has `heldSince`. Slow if many nodes are down, and without a key if many are held. Throws as `lookup`.
    */
   explain(service: ServiceRef, requirement?: string, options?: LookupOptions): readonly Explanation[] {
     return this.#parts.lookups.explain(service, requirement, options)

@@ -33,6 +33,7 @@ for (const [shape, holding] of [
   ['w--|WW', [false, false]],
   ['Ww-|w', [true, false]],
   ['ww-|W', [true, false]],
+  ['www|Ww', [true, false]],
 ] as const) {
   testWithRelease(
     `it counts only the nodes of the service, so in the split ${shape} the sides hold keys: ${holding.join()}`,
@@ -50,7 +51,7 @@ for (const [shape, holding] of [
       await net.run(10_000)
       const [at, addresses] = [shape.indexOf('|'), kinds.map((_, host) => addressOf(host))]
       net.partition(addresses.slice(0, at), addresses.slice(at))
-      await net.run(60_000)
+      await net.run(90_000)
       expect([keysIn(...open.slice(0, at)), keysIn(...open.slice(at))]).toEqual(
         holding.map((holds) => (holds ? ALL_KEYS : [])),
       )

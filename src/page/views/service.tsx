@@ -24,6 +24,8 @@ const NO_ROWS: readonly InstanceRow[] = []
 /** What a lookup returns, and the situation of the service in which the page asked. */
 interface Answer {
   readonly explanations: readonly Explanation[]
+  /** The same without the key. Only these count the held keys. */
+  readonly ofAll: readonly Explanation[]
   readonly situation: string
   /** Ms since the epoch. */
   readonly at: number
@@ -40,14 +42,14 @@ export function ServiceView({ name }: { readonly name: string }): VNode {
   const [asked, setAsked] = useState(0)
   const isFollowed = rows.length <= MAX_FOLLOWED_INSTANCES
   const situation = [revision, status.frozen, status.isolated].join()
-  const explain = async (): Promise<Answer> => ({
-    explanations: await api.explain(name, {
-      ...(requirement && { version: requirement }),
-      ...(key && { balance: 'owner', key }),
-    }),
-    situation,
-    at: Date.now(),
-  })
+  const explain = async (): Promise<Answer> => {
+    const query = requirement === '' ? {} : { version: requirement }
+    const [ofAll, ofKey] = await Promise.all([
+      api.explain(name, query),
+      key === '' ? undefined : api.explain(name, { ...query, balance: 'owner', key }),
+    ])
+    return { explanations: ofKey ?? ofAll, ofAll, situation, at: Date.now() }
+  }
   const explained = useRead(explain, {
     key: isFollowed || asked > 0 || requirement + key !== '' ? `${requirement}\n${key}` : undefined,
     revision: isFollowed ? `${asked} ${situation} ${status.levers.join()}` : asked,
@@ -61,7 +63,7 @@ export function ServiceView({ name }: { readonly name: string }): VNode {
     [rows],
   )
   const verdicts = useMemo(() => answer && verdictColumn(answer.explanations, isOld), [answer, isOld])
-  const keys = useMemo(() => answer && keysColumn(answer.explanations), [answer])
+  const keys = useMemo(() => answer && keysColumn(answer.ofAll), [answer])
   return (
     <>
       <ViewTitle title={name}>

@@ -273,6 +273,6 @@ export interface Explanation {
   readonly text: string
   /** Only if it holds the given key, whether it is ready or not: since when, in ms since the epoch on the clock of its node. */
   readonly heldSince?: number
-  /** How many keys the instance holds. Missing if it holds none. */
+  /** Only without a given key: how many keys the instance holds, if it holds any. */
   readonly heldKeys?: number
 }

@@ -2,8 +2,9 @@ import type { NodeId } from '../../core/frame.ts'
 import type { Monitor } from '../../tracker/monitors/monitor.ts'
 import type { RegistryNode } from '../api/node.ts'
 import { isShifted } from '../balance/lever-shares.ts'
+import { ROSTER_TOPIC } from '../state/claims.ts'
 import { KeyMap, type KeyMapParts } from './key-map.ts'
-import { ROSTER_TOPIC, stampOf, type OwnLever, type Roster } from './rosters.ts'
+import { stampOf, type OwnLever, type Roster } from './rosters.ts'
 
 export interface AgreementParts
   extends KeyMapParts, Pick<RegistryNode, 'tracker' | 'clock' | 'catchingUp' | 'nodeInfo'> {

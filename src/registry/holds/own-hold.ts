@@ -22,6 +22,8 @@ export class OwnHold implements Hold {
   /** The ref of its instance. */
   readonly ref: number
   readonly isMovable: boolean
+  /** Whether its claim says that it was told to end. */
+  isMarked = false
   readonly #host: HoldHost
   #notice: Notice | undefined
   /** It is made on demand, because that takes longer than taking a key. */

@@ -45,7 +45,7 @@ export class Reasons {
   ofFreeKey(owner: NodeId): string {
     const why = this.#standing.isOut(owner)
       ? 'takes no keys at present'
-      : 'leaves it free. Each instance of the service must ask for it'
+      : 'leaves it free. Each instance of the service must keep asking for it'
     return this.ofSilence(owner) ?? `it belongs to ${this.nameOf(owner)}, which ${why}`
   }
 

@@ -8,9 +8,6 @@ import { isShifted } from '../balance/lever-shares.ts'
 import { instanceId, type ServiceEntry } from '../definition/instance.ts'
 import type { KeyMap } from './key-map.ts'
 
-/** Topic of the rosters in the tracker. The key of an entry is the name of the service. */
-export const ROSTER_TOPIC = '$roster'
-
 /** What a node tells the other nodes of a service that uses holds. `Agreement` has the rules. */
 export type Roster = {
   /** Rises whenever the share of this node in the keys changes. */

@@ -7,7 +7,7 @@ import { Monitor } from '../../tracker/monitors/monitor.ts'
 import type { RegistryNode } from '../api/node.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
 import type { RegistryLog } from '../observers/registry-log.ts'
-import { HOLD_TOPIC } from '../state/claims.ts'
+import { HOLD_TOPIC, type Claim } from '../state/claims.ts'
 import { LongWaits } from './long-waits.ts'
 import { Moves } from './moves.ts'
 import { OwnHold, type HoldHost } from './own-hold.ts'
@@ -86,6 +86,8 @@ export class ServiceHolds implements Participant {
         why,
       )
     }
+    // An instance that is ready again must not get the calls for the holds that it was told to end.
+    if (!before.isSupersetOf(refs)) for (const hold of this.holds) this.#markIfEnding(hold)
     this.requests.reviewAll()
     this.#moves.reviewSoon()
     this.#leaveIfUnused()
@@ -102,7 +104,7 @@ export class ServiceHolds implements Participant {
   yieldIfYounger(key: string): void {
     const { tracker, index } = this.#parts
     const hold = this.#holds.get(key)
-    const [winner] = index.claimsOf(this.name, key)
+    const winner = index.claimsOf(this.name, key).find(this.#isWorking)
     if (hold !== undefined && winner !== undefined && winner.node !== tracker.id)
       this.#abort([hold], `${this.#reasons.nameOf(winner.node)} has held it for longer`)
   }
@@ -148,7 +150,7 @@ export class ServiceHolds implements Participant {
       return { is: 'elsewhere', error: () => notOwner(this.name, key, this.#reasons.ofObstacle(obstacle)) }
 
     const claims = index.claimsOf(this.name, key)
-    const holder = claims.find(({ instance, isEnding }) => !isEnding && map.ready.has(instance))
+    const holder = claims.find(this.#isWorking)
     if (holder?.node === tracker.id) return IN_LINE
     if (holder !== undefined)
       return elsewhere(`${this.#reasons.nameOf(holder.node)} holds it`, this.#reasons.ofSilence(holder.node))
@@ -180,6 +182,10 @@ export class ServiceHolds implements Participant {
     return { is: 'granted', hold }
   }
 
+  /** Whether its holder was not told to end. */
+  readonly #isWorking = ({ instance, isEnding }: Claim): boolean =>
+    !isEnding && this.#standing.map.ready.has(instance)
+
   readonly #host: HoldHost = {
     release: (hold) => this.#release(hold),
     check: (hold) => {
@@ -210,13 +216,21 @@ export class ServiceHolds implements Participant {
     for (const hold of holds) {
       if (!isOpen(hold) || hold.notice !== undefined) continue
       hold.abort(notice)
-      if (isOpen(hold)) this.#markAsEnding(hold.key)
+      if (isOpen(hold)) this.#markIfEnding(hold)
     }
   }
 
-  /** It is sent at once, so that calls go to the next owner. */
-  #markAsEnding(key: string): void {
+  /**
+   * The mark is sent at once, so that calls go to the next owner. The state of an instance that is not ready says the same for all
+   * its holds, and a stop would otherwise write each claim twice.
+   */
+  #markIfEnding(hold: OwnHold): void {
     const { tracker, flushSoon } = this.#parts
+    const { key, ref, notice, isMarked } = hold
+    const isReady =
+      this.#standing.map.byNode.get(tracker.id)?.some((instance) => instance.ref === ref) === true
+    if (notice === undefined || isMarked || !isReady || this.#phase === 'closed') return
+    hold.isMarked = true
     try {
       tracker.update(
         this.#monitor,
@@ -227,7 +241,7 @@ export class ServiceHolds implements Participant {
       )
       flushSoon()
     } catch {
-      // The node has closed, or is full. The claim then acts as before, until its release.
+      // The node is full. The claim then acts as before, until its release.
     }
   }
 

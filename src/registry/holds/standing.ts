@@ -2,6 +2,7 @@ import { outsideRequests } from '../../base/context.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import { inBackground } from '../../base/time/system.ts'
 import type { NodeId } from '../../core/frame.ts'
+import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
 import type { Monitor } from '../../tracker/monitors/monitor.ts'
 import type { LeverMark } from '../api/levers.ts'
 import type { RegistryNode } from '../api/node.ts'
@@ -9,9 +10,10 @@ import { readEntry, SERVICE_TOPIC, stateOf, type ServiceEntry } from '../definit
 import type { Joining } from '../lookup/joining.ts'
 import type { Majority } from '../lookup/majority.ts'
 import type { Authorizer } from '../stages/authorizer.ts'
+import { ROSTER_TOPIC } from '../state/claims.ts'
 import { Agreement, type AgreementParts, type Instances } from './agreement.ts'
 import { KeyMap } from './key-map.ts'
-import { canHold, marksIn, ownLeversOf, readRosters, ROSTER_TOPIC, termsOf, type Roster } from './rosters.ts'
+import { canHold, marksIn, ownLeversOf, readRosters, termsOf, type Roster } from './rosters.ts'
 
 export interface StandingParts extends AgreementParts, Pick<RegistryNode, 'thaw' | 'progress'> {
   readonly joining: Joining
@@ -54,6 +56,8 @@ export class Standing {
   /** The nodes to which a key may move. */
   #takers: ReadonlySet<NodeId> = new Set()
   #longPauses: number
+  /** A node that nobody knows cannot go down. */
+  #hadPeers = false
   /** The levers in the rosters from which it was read. */
   #levers = ''
   #summary = ''
@@ -86,6 +90,7 @@ export class Standing {
     // What arrives after a long pause may be old. It does not show that the others have waited for this node.
     const wasPaused = this.#wasPaused
     this.#longPauses = thaw.longPauses
+    this.#hadPeers = tracker.count(NODE_TOPIC) > 1
     const rosters = (this.#rosters = readRosters(tracker.getByKey(ROSTER_TOPIC, this.#name)))
     const levers = JSON.stringify(
       [...rosters].flatMap(([node, each]) => (each.levers.length > 0 ? [node, each.levers] : [])),
@@ -154,9 +159,8 @@ export class Standing {
     this.#timer?.cancel()
   }
 
-  /** Without an instance elsewhere, nobody has waited for its keys. */
   get #wasPaused(): boolean {
-    return this.#parts.thaw.longPauses !== this.#longPauses && this.#instances.nodes.size > 1
+    return this.#parts.thaw.longPauses !== this.#longPauses && this.#hadPeers
   }
 
   #observedOf(node: NodeId): readonly number[] {

@@ -1,8 +1,8 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { RegistryNode } from '../api/node.ts'
-import { allClaims, type Claim } from '../state/claims.ts'
+import { allClaims, ROSTER_TOPIC, type Claim } from '../state/claims.ts'
 import { KeyMap, type KeyMapParts } from './key-map.ts'
-import { readRosters, ROSTER_TOPIC } from './rosters.ts'
+import { readRosters } from './rosters.ts'
 
 /** Younger holds and instances may still be part of a rollout, ms. */
 const SETTLED_MS = 120_000

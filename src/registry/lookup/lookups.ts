@@ -39,12 +39,13 @@ import type { CallTracker } from '../balance/call-tracker.ts'
 import { readEntry, SERVICE_TOPIC, type ServiceEntry } from '../definition/instance.ts'
 import type { Authorizer } from '../stages/authorizer.ts'
 import type { Overrides } from '../stages/line.ts'
-import { allClaims } from '../state/claims.ts'
+import { allClaims, ROSTER_TOPIC } from '../state/claims.ts'
 import type { Observer, Step } from '../state/steps.ts'
 import { explainInvalid, explainRefused, explainService, withFreeze } from './explain.ts'
 import { withHeldKeys, withHolds } from './explain-holds.ts'
 
-export interface LookupsParts extends MajorityParts, Pick<RegistryNode, 'thaw' | 'readiness' | 'catchingUp'> {
+export interface LookupsParts
+  extends MajorityParts, Pick<RegistryNode, 'thaw' | 'readiness' | 'catchingUp' | 'has'> {
   /** See `Snapshot.epoch`. */
   readonly epoch: string
   readonly calls: CallTracker
@@ -175,22 +176,21 @@ export class Lookups implements Observer {
   }
 
   explain(service: ServiceRef, requirement?: string, options?: LookupOptions): readonly Explanation[] {
-    const { queries, tracker, index, calls, authorizer, overrides, nodeInfo } = this.#parts
+    const { queries, tracker, index, calls, authorizer, overrides, nodeInfo, has } = this.#parts
     const query = readQuery(queries, service, requirement, options)
     const down = tracker.hidden(SERVICE_TOPIC, query.name).flatMap(validOf)
     const { visible, hidden } = explainService(query, index, calls, down, (each) => this.#pool.peek(each))
     const entries = tracker.getByKey(SERVICE_TOPIC, query.name)
     const refused = entries.filter((entry) => authorizer.isRefused(entry)).flatMap(validOf)
-    const explanations = [
+    const all = [
       ...withFreeze(visible, overrides.freeze),
       ...hidden,
       ...explainRefused(refused.map((entry) => index.instanceOf(entry))),
       ...explainInvalid(entries),
     ]
     const { name, key } = query
-    const all = withHeldKeys(explanations, allClaims(tracker, name))
     return key === undefined
-      ? all
+      ? withHeldKeys(all, has(ROSTER_TOPIC, name) ? allClaims(tracker, name) : [])
       : withHolds(all, key, index.claimsOf(name, key), (node) => nodeInfo(node)?.name || node)
   }
 

@@ -6,7 +6,7 @@ import type { RegistryNode } from '../api/node.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import type { ServiceRecord } from '../state/service-record.ts'
 import { Electorate, type ElectorateParts } from './electorate.ts'
-import { keepsKeysForMs, largerForMs } from './vote.ts'
+import { isLarger, keepsKeys, lastsMs, type Voter } from './vote.ts'
 
 export interface MajorityParts extends ElectorateParts, Pick<RegistryNode, 'afterEvents'> {
   readonly index: ServiceIndex
@@ -41,6 +41,7 @@ export class Majority {
   }
 
   start(): void {
+    for (const { id, self } of this.#parts.tracker.nodes()) if (!self) this.#electorate.noteUp(id)
     this.#listen('on')
   }
 
@@ -76,7 +77,7 @@ export class Majority {
     const known = this.#answers.get(record)
     if (known?.edition === edition && now < known.until) return known.keeps
     const electorate = this.#electorate
-    this.#largerUntil = now + largerForMs(electorate.votersOf(), electorate.limitMs)
+    this.#largerUntil = now + lastsMs(isLarger, electorate.votersOf(), electorate.limitMs)
     const leftMs = this.leftMs(service)
     const keeps = leftMs > 0
     this.#answers.set(record, { edition, keeps, until: now + Math.min(CACHE_MS, keeps ? leftMs : Infinity) })
@@ -86,15 +87,16 @@ export class Majority {
   /** For people, while `leftMs` is not above 0. */
   whyGivenUp(service: string): string {
     const { limitMs } = this.#electorate
-    const { all, withInstance } = this.#electorate.votersOf(service)
-    const share = (silences: readonly number[]): string =>
-      `${silences.filter((ms) => ms < limitMs).length} of ${silences.length}`
+    const all = this.#electorate.votersOf(service)
+    const withInstance = all.filter(({ hasInstance }) => hasInstance)
+    const share = (voters: readonly Voter[]): string =>
+      `${voters.filter(({ silentMs }) => silentMs < limitMs).length} of ${voters.length}`
     const minutes = Math.ceil(this.#electorate.purgedInMs(service) / 60_000)
     return `in the last ${limitMs / 1_000} s, this node has heard only ${share(all)} nodes, and ${share(withInstance)} with an instance. It takes keys again when more of them answer, or when they are purged in about ${minutes} min`
   }
 
   #leftMs(service: string): number {
-    return keepsKeysForMs(this.#electorate.votersOf(service), this.#electorate.limitMs)
+    return lastsMs(keepsKeys, this.#electorate.votersOf(service), this.#electorate.limitMs)
   }
 
   #listen(method: 'on' | 'off'): void {
@@ -108,7 +110,7 @@ export class Majority {
   }
 
   readonly #onUp = ({ node }: { readonly node: NodeInfo }): void => {
-    this.#electorate.noteReturn(node.id)
+    this.#electorate.noteUp(node.id)
     this.#changed()
   }
 

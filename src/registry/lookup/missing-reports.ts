@@ -14,6 +14,8 @@ const KEY = 'nodes'
 const MAX_PURGED = 4_096
 /** The most that one tag takes in a report, and all other fields of a report without services. */
 const BYTES = { tag: 10, rest: 64 }
+/** Versions of the library that write no report. */
+const WITHOUT_REPORTS = /^0\.(?:\d|1[0-3])\./
 
 /** What a node on the smaller side of a split tells the nodes that start there. They have never heard of the other side. */
 type Report = {
@@ -23,6 +25,15 @@ type Report = {
   readonly services: Readonly<Record<string, number>> | null
   /** When it will have purged them, ms since the epoch. */
   readonly until: number
+}
+
+interface Received extends Pick<Report, 'nodes' | 'services'> {
+  /** By `clock.now()`. */
+  readonly purgeAt: number
+  /** Its author has left or is down. It still counts, because the other side is still there after a restart on this one. */
+  isOrphan: boolean
+  /** The services for which it counts no more. */
+  ended: Set<string> | 'all'
 }
 
 /** The nodes that others miss, and that this one has never known. */
@@ -40,6 +51,9 @@ const isReport = (meta: unknown): meta is Report =>
   (meta['services'] === null ||
     (isRecord(meta['services']) && Object.values(meta['services']).every(Number.isSafeInteger)))
 
+const lists = ({ services }: Received, service: string): boolean =>
+  services === null || Object.hasOwn(services, service)
+
 /** An id has 52 characters, and a report may name hundreds. */
 const tagOf = (node: NodeId): string => hashText(node, 0).toString(36)
 
@@ -47,12 +61,15 @@ const tagOf = (node: NodeId): string => hashText(node, 0).toString(36)
 export class MissingReports {
   readonly #node: Pick<RegistryNode, 'tracker' | 'clock' | 'options'>
   readonly #monitor = new Monitor()
-  /** By author. A report outlasts its author, because the other side is still there after a restart on this one. */
-  readonly #received = new Map<
-    NodeId,
-    { readonly report: Report; readonly purgeAt: number; isOrphan: boolean }
-  >()
-  /** A node that returns from a split may still miss those that have left meanwhile. They must not count again here. */
+  /** By author. */
+  readonly #received = new Map<NodeId, Received>()
+  /**
+   * The nodes that came up within a down period of the first one. Only their reports count. A laptop that returns after an hour
+   * misses all nodes that have left meanwhile, and must not stop the holds of a healthy cluster.
+   */
+  readonly #firstNodes = new Set<NodeId>()
+  #firstMetAt: number | undefined
+  /** For the same reason, a node that was purged here does not count again. */
   readonly #purged = new BoundedMap<string, true>(MAX_PURGED)
   #written: string | undefined
 
@@ -60,76 +77,88 @@ export class MissingReports {
     this.#node = node
   }
 
-  get isEmpty(): boolean {
-    return this.#received.size === 0
-  }
-
-  get services(): string[] {
-    return [...this.#received.values()].flatMap(({ report }) => Object.keys(report.services ?? {}))
-  }
-
   /** Returns whether the diff has a report. */
   receive({ node, joins, leaves, updates, reason }: Diff): boolean {
     const { tracker, clock, options } = this.#node
-    if (node === tracker.id || (this.isEmpty && tracker.count(TOPIC) === 0)) return false
+    if (node === tracker.id || this.#received.size + tracker.count(TOPIC) === 0) return false
     const entry = [...joins, ...updates.map((each) => each.entry)].find(({ topic }) => topic === TOPIC)
     const known = this.#received.get(node)
     if (entry !== undefined && isReport(entry.meta)) {
-      const leftMs = Math.min(entry.meta.until - clock.wallNow(), options.permdownPeriodMs)
-      this.#received.set(node, { report: entry.meta, purgeAt: clock.now() + leftMs, isOrphan: false })
+      const { nodes, services, until } = entry.meta
+      const purgeAt = clock.now() + Math.min(until - clock.wallNow(), options.permdownPeriodMs)
+      this.#received.set(node, { nodes, services, purgeAt, isOrphan: false, ended: new Set() })
     } else if (known === undefined || !leaves.some(({ topic }) => topic === TOPIC)) return false
     else if (reason === undefined) this.#received.delete(node)
     else known.isOrphan = true
     return true
   }
 
+  noteUp(node: NodeId): void {
+    const { clock, options } = this.#node
+    if (clock.now() <= (this.#firstMetAt ??= clock.now()) + options.downPeriodMs) this.#firstNodes.add(node)
+  }
+
   notePurge(node: NodeId): void {
     this.#purged.set(tagOf(node), true)
   }
 
-  /** Forgets the reports of nodes that are gone, unless they last beyond this time of `clock.now()`. */
-  dropOrphans(until: number): void {
-    for (const [node, { isOrphan, purgeAt }] of this.#received)
-      if (isOrphan && purgeAt <= until) this.#received.delete(node)
-  }
-
-  /** Of the reports that list the service. Without one, of all reports. */
-  strangers(known: readonly NodeInfo[], service?: string): Strangers {
-    const now = this.#node.clock.now()
-    this.dropOrphans(now)
-    const knownTags = new Set(this.isEmpty ? [] : known.map(({ id }) => tagOf(id)))
-    const tags = new Set<string>()
-    let [withInstance, purgedInMs] = [0, 0]
-    for (const { report, purgeAt } of this.#received.values()) {
-      const { nodes, services } = report
-      const unknown = nodes.filter((tag) => !knownTags.has(tag) && !this.#purged.has(tag))
-      const isForAll = services === null || service === undefined
-      if (unknown.length === 0 || !(isForAll || Object.hasOwn(services, service))) continue
-      for (const tag of unknown) tags.add(tag)
-      withInstance = Math.max(
-        withInstance,
-        Math.min(nodes.length, isForAll ? Infinity : (services[service] ?? 0)),
-      )
-      purgedInMs = Math.max(purgedInMs, purgeAt - now)
+  /** The present reports count no more for this service, or for any. */
+  end(service?: string): void {
+    for (const report of this.#received.values()) {
+      if (service === undefined) report.ended = 'all'
+      else if (report.ended !== 'all') report.ended.add(service)
     }
-    return { count: tags.size, withInstance, purgedInMs }
   }
 
-  /** Without nodes or services, it withdraws the report. Returns false if this node has no room for it. */
+  /** Whether a node with a registry would say so if it had to give up these keys, and does not. */
+  keepsKeys({ id, library }: NodeInfo, service: string): boolean {
+    const report = this.#received.get(id)
+    return (
+      !WITHOUT_REPORTS.test(library) && (report === undefined || report.isOrphan || !lists(report, service))
+    )
+  }
+
+  /** Returns a function that tells the strangers that count for a service, or for any. */
+  strangersBeside(known: readonly NodeInfo[]): (service?: string) => Strangers {
+    const now = this.#node.clock.now()
+    for (const [node, { isOrphan, purgeAt }] of this.#received)
+      if (isOrphan && purgeAt <= now) this.#received.delete(node)
+    const believed = [...this.#received].filter(([node]) => this.#firstNodes.has(node))
+    const knownTags = new Set(believed.length === 0 ? [] : known.map(({ id }) => tagOf(id)))
+    const reports = believed.flatMap(([, report]) => {
+      const unknown = report.nodes.filter((tag) => !knownTags.has(tag) && !this.#purged.has(tag))
+      return unknown.length === 0 ? [] : { report, unknown }
+    })
+    return (service) => {
+      const tags = new Set<string>()
+      let [withInstance, purgedInMs] = [0, 0]
+      for (const { report, unknown } of reports) {
+        const { services, ended, purgeAt } = report
+        if (ended === 'all' || (service !== undefined && (ended.has(service) || !lists(report, service))))
+          continue
+        for (const tag of unknown) tags.add(tag)
+        if (service !== undefined) withInstance = Math.max(withInstance, services?.[service] ?? Infinity)
+        purgedInMs = Math.max(purgedInMs, purgeAt - now)
+      }
+      return { count: tags.size, withInstance, purgedInMs }
+    }
+  }
+
+  /** Without services, it withdraws the report. Returns false if this node has no room for it. */
   write(missed: readonly NodeId[], counts: ReadonlyMap<string, number>, purgedInMs: number): boolean {
     const { tracker, clock, options } = this.#node
-    if (missed.length === 0 || counts.size === 0) {
+    if (counts.size === 0) {
       tracker.untrack(this.#monitor)
       this.#written = undefined
       return true
     }
     const room = options.maxMetaBytes - BYTES.rest
     const nodes = missed.slice(0, Math.max(1, room / BYTES.tag)).map(tagOf)
-    const services = Object.fromEntries(counts)
+    const all = Object.fromEntries(counts)
+    const services = utf8Length(JSON.stringify([nodes, all])) <= room ? all : null
     const text = JSON.stringify([nodes, services])
     if (text === this.#written) return true
-    const until = Math.round(clock.wallNow() + purgedInMs)
-    const report: Report = { nodes, services: utf8Length(text) <= room ? services : null, until }
+    const report: Report = { nodes, services, until: Math.round(clock.wallNow() + purgedInMs) }
     try {
       if (this.#written === undefined) tracker.track(this.#monitor, TOPIC, KEY, report)
       else tracker.update(this.#monitor, TOPIC, KEY, report)

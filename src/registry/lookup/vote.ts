@@ -1,32 +1,35 @@
-/**
- * The nodes that count when this one decides about the keys of a service. Each number is the time since one of them was last heard,
- * ms: -Infinity for this node, and Infinity for one that is down.
- */
-export interface Voters {
-  readonly all: readonly number[]
-  /** Those of them that have an instance of the service. */
-  readonly withInstance: readonly number[]
+/** A node that counts when this one decides about the keys of a service. */
+export interface Voter {
+  /** Time since it was last heard, ms: -Infinity for this node, and Infinity for one that is down. */
+  readonly silentMs: number
+  readonly hasInstance: boolean
 }
 
-/** For how much longer `count` of these nodes have been heard within `limitMs`, if nothing more arrives. */
-function heardForMs(silences: readonly number[], count: number, limitMs: number): number {
-  return count === 0 ? Infinity : limitMs - (silences.toSorted((a, b) => a - b)[count - 1] ?? Infinity)
+interface Tally {
+  readonly all: number
+  readonly withInstance: number
+  heard: number
+  heardWithInstance: number
 }
 
-/** The time until this node has heard no more than half of all nodes, ms. */
-export const largerForMs = ({ all }: Voters, limitMs: number): number =>
-  heardForMs(all, Math.floor(all.length / 2) + 1, limitMs)
+export type Rule = (tally: Tally) => boolean
 
-/** The time until this node is on the smaller side, ms. If it hears exactly half of all nodes, those with an instance decide. */
-export function notSmallerForMs(voters: Voters, limitMs: number): number {
-  const halfForMs = (silences: readonly number[]): number =>
-    heardForMs(silences, Math.ceil(silences.length / 2), limitMs)
-  const evenForMs = Math.min(halfForMs(voters.all), halfForMs(voters.withInstance))
-  return Math.max(largerForMs(voters, limitMs), evenForMs)
-}
+export const isLarger: Rule = ({ heard, all }) => 2 * heard > all
 
-/** The time until this node must give up the keys, ms. If it hears all instances, no other side has one that could take them. */
-export function keepsKeysForMs(voters: Voters, limitMs: number): number {
-  const { withInstance } = voters
-  return Math.max(notSmallerForMs(voters, limitMs), heardForMs(withInstance, withInstance.length, limitMs))
+/** If this node hears all instances, no other side has one that could take the keys. At exactly half, the instances decide. */
+export const keepsKeys: Rule = (tally) =>
+  tally.heardWithInstance === tally.withInstance ||
+  isLarger(tally) ||
+  (2 * tally.heard === tally.all && 2 * tally.heardWithInstance >= tally.withInstance)
+
+/** For how much longer a rule holds if nothing more arrives, ms. A node counts as heard for `limitMs`. 0 or less: it does not hold. */
+export function lastsMs(rule: Rule, voters: readonly Voter[], limitMs: number): number {
+  const withInstance = voters.filter(({ hasInstance }) => hasInstance).length
+  const tally: Tally = { all: voters.length, withInstance, heard: 0, heardWithInstance: 0 }
+  for (const { silentMs, hasInstance } of voters.toSorted((a, b) => a.silentMs - b.silentMs || 0)) {
+    tally.heard++
+    if (hasInstance) tally.heardWithInstance++
+    if (rule(tally)) return limitMs - silentMs
+  }
+  return -Infinity
 }

@@ -7,6 +7,9 @@ import { instanceId } from '../definition/instance.ts'
 /** Topic of the holds in the tracker. The key of an entry is the key that is held. */
 export const HOLD_TOPIC = '$hold'
 
+/** Topic of the rosters, which each service that uses holds has. The key of an entry is the name of the service. */
+export const ROSTER_TOPIC = '$roster'
+
 /** A hold as all nodes see it, until its release. */
 export interface Claim {
   readonly service: string

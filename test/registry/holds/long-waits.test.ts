@@ -18,7 +18,7 @@ const WAITS: Record<string, (fleet: Fleet) => Promise<string> | string> = {
   },
   'an owner that does not ask': ({ nodes: [a, b] }) => {
     ask(a, keysOf(b)[0], { wait: true })
-    return 'it belongs to b, which leaves it free. Each instance of the service must ask for it'
+    return 'it belongs to b, which leaves it free. Each instance of the service must keep asking for it'
   },
   'a hung node that may have taken the key': ({ nodes: [a, b], instanceOf }) => {
     const [key] = keysOf(b)

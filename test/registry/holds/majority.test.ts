@@ -163,6 +163,16 @@ describe('hosts that vanish', () => {
     )
   })
 
+  test('do not add up either if the first ones are most nodes, and have no instance', () =>
+    withSite('www----', async ({ net, nodes: [a, b, c, ...callers], heldBy }) => {
+      const { signal } = await take(a, keysOf(a, 'own')[0])
+      callers.forEach(vanish)
+      await net.run(DOWN_MS)
+      vanish(c)
+      await net.run(DOWN_MS)
+      expect([heldBy(a, b), signal.aborted]).toEqual([ALL_KEYS, false])
+    }))
+
   test('at once count no more when their deaths are proven', () =>
     withSite('www', async ({ net, nodes: [a, b, c], heldBy }) => {
       for (const node of [b, c]) vanish(node)
@@ -215,6 +225,17 @@ describe('a node that starts on the smaller side', () => {
     }),
   )
 
+  test('learns of the split also if it is the only seed there, which the others dial again', () =>
+    withSite('wwwww', async ({ net, nodes: [a, b, c, d, e], heldBy }) => {
+      net.partition([a, c, d], [b, e])
+      await net.run(DOWN_MS)
+      await net.settle(b.close())
+      await b.restart()
+      b.registry.register(DOCS)
+      await net.run(3 * DOWN_MS)
+      expect([KEYS.filter((key) => b.registry.owns(DOCS, '*', { key })), heldBy(e)]).toEqual([[], []])
+    }))
+
   test('takes keys if that side has all instances', () =>
     withSite('---ww', async (site) => {
       const [, [d, e]] = split(site, 3, 'new')
@@ -240,7 +261,10 @@ describe('a node that starts on the smaller side', () => {
         await net.run(10_000)
         await net.settle(d.close())
         await net.run(200_000)
-        expect([heldBy(newcomer), newcomer.tracker.list('$missing')]).toEqual([[], []])
+        expect([heldBy(newcomer), newcomer.tracker.list('$missing')]).toMatchObject([
+          [],
+          [{ meta: { nodes: [] } }],
+        ])
         await net.run(55_000)
         expect(heldBy(newcomer)).toEqual(ALL_KEYS)
       },
@@ -272,24 +296,55 @@ describe('a node that starts on the smaller side', () => {
         const newcomer = await site.start('new', d)
         await site.net.run(10_000)
         expect(site.heldBy(newcomer)).toEqual([])
-        expect(d.tracker.list('$missing')).toMatchObject([{ meta: { services: null } }])
+        expect(d.tracker.list('$missing')[0]).toMatchObject({ node: d.id, meta: { services: null } })
       },
       { maxMetaBytes: 1_024 },
     ))
 })
 
-test('a node that returns and still misses nodes that have left does not stop the holds of the others', () =>
-  withSite('wwwwww', async ({ net, nodes: [a, away, ...others], heldBy }) => {
-    net.isolate(away)
-    await net.run(DOWN_MS)
-    for (const node of others) await net.settle(node.close())
-    await net.run(TOLD_MS)
-    net.heal()
-    net.isolate(others)
-    await net.run(2 * DOWN_MS)
-    expect(a.tracker.list('$missing')).toHaveLength(1)
-    expect(heldBy(a)).toEqual(ALL_KEYS)
-  }))
+describe('a node that returns, and still misses most nodes because they have left', () => {
+  /** The first node stays, and the second one is away while all others leave. */
+  const withReturn = (kinds: string, scenario: (site: Site, back: () => void) => Promise<void>) =>
+    withSite(kinds, async (site) => {
+      const { net, nodes } = site
+      const [, away, ...others] = nodes
+      net.isolate(away)
+      await net.run(DOWN_MS)
+      for (const node of others) await net.settle(node.close())
+      await scenario(site, () => {
+        net.heal()
+        net.isolate(others)
+      })
+    })
+
+  test('takes its keys again within a minute, and no other hold aborts', () =>
+    withReturn('wwwwww', async ({ net, nodes: [a, away], heldBy }, back) => {
+      const { signal } = await take(a, 'own')
+      back()
+      await net.run(50_000)
+      expect([heldBy(a, away), signal.aborted, a.tracker.count('$missing')]).toEqual([ALL_KEYS, false, 0])
+      expect((await take(away, keysOf(away, 'new')[0])).signal.aborted).toBe(false)
+    }))
+
+  test('does not stop the holds of a node that has started meanwhile', () =>
+    withReturn('--wwwww', async ({ net, nodes: [seed], start }, back) => {
+      const worker = await start('new', seed)
+      const { signal } = await take(worker, 'own')
+      await net.run(DOWN_MS)
+      back()
+      await net.run(2 * DOWN_MS)
+      expect(signal.aborted).toBe(false)
+    }))
+
+  test('delays the keys of a node that starts just then by less than a minute', () =>
+    withReturn('--wwwww', async ({ net, nodes: [seed], start, heldBy }, back) => {
+      back()
+      await net.until('its report arrives', DOWN_MS, () => seed.tracker.count('$missing') > 0)
+      const worker = await start('new', seed)
+      await net.run(45_000)
+      expect(heldBy(worker)).toEqual(ALL_KEYS)
+    }))
+})
 
 test('the larger side, and a cluster with one lost host, write no report', () =>
   withSite('wwwww', async (site) => {

@@ -44,7 +44,7 @@ test.each([
   [3, 40_000, true],
   [2, 10_000, false],
   [3, 10_000, false],
-  [1, 40_000, false],
+  [1, 40_000, true],
 ])(
   'with %i instances, the signal after a block of %i ms is aborted at once: %s',
   (count, blockMs, aborts) => {
@@ -109,3 +109,35 @@ test.each([0, 40_000])(
       expect(requests.slice(pauseMs === 0 ? 0 : 6).filter(({ tookMs }) => tookMs > 100)).toEqual([])
     }),
 )
+
+test('a node that is alone keeps its holds through any pause', () =>
+  withFleet(1, async ({ net, nodes: [a] }) => {
+    const hold = await take(a, 'k')
+    a.stall(60_000)
+    await net.run(65_000)
+    expect(hold.signal.aborted).toBe(false)
+  }))
+
+test('the only holder evicts nobody who has replaced it during its pause', () =>
+  withFleet(1, async ({ net, nodes: [a], join }) => {
+    const b = await join('b')
+    const { signal } = await take(a, 'k')
+    a.stall(60_000)
+    await net.run(40_000)
+    b.registry.register(DOCS)
+    const successor = await take(b, 'k')
+    await net.run(60_000)
+    expect([signal.aborted, successor.signal.aborted]).toEqual([true, false])
+  }))
+
+test('a drain writes no claim again, and an instance that is ready again marks those that were told to end', () =>
+  withFleet(2, async ({ net, nodes: [a, b], instanceOf }) => {
+    const { key } = await take(b, keysOf(b)[0])
+    const claim = () => a.tracker.getByKey('$hold', key)[0]?.meta
+    instanceOf(b).update({ weight: 0, state: 'unready' })
+    await net.run(TOLD_MS)
+    expect(claim()).not.toHaveProperty('ending')
+    instanceOf(b).update({ state: 'ready' })
+    await net.run(TOLD_MS)
+    expect([claim(), routeOf(a, key)]).toMatchObject([{ ending: true }, a.id])
+  }))

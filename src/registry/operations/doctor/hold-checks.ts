@@ -47,7 +47,7 @@ const holdOverdue: Check = (_earlier, later) =>
 const keysUneven: Check = (_earlier, later) =>
   (later.own?.unevenKeys ?? []).map(({ service, instances }) => ({
     code: 'keys-uneven',
-    severity: 'warning',
+    severity: 'info',
     summary: `the held keys of ${short(service)} have been spread unevenly for minutes`,
     evidence: instances.map(
       ({ node, held, share }) =>

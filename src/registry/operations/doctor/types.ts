@@ -82,8 +82,6 @@ export const FINDING_CODES = [
   'pubsub-losses',
   /** Severity: warning. A hold is still open 5 s after its signal aborted. */
   'hold-overdue',
-  /** Severity: warning. An instance has long held at most half its share of keys. */
-  'keys-uneven',
   /** Severity: warning. The lookups of a node are frozen. */
   'node-frozen',
   /** Severity: warning. One of a node's last 64 ticks was at least 1 s late. */
@@ -98,6 +96,8 @@ export const FINDING_CODES = [
    * rollcall only reports the offset, and never uses it.
    */
   'clock-offset',
+  /** Severity: info. An instance has long held at most half its share of keys. */
+  'keys-uneven',
   /** Severity: info. Nodes run different versions of rollcall. */
   'library-versions',
 ] as const

@@ -250,10 +250,9 @@ export class Checker {
     )
     const isOutvoted = heardInstances.length + 1 < unheardInstances.length
     if (process.isEarlier) return isOutvoted
+    if (now < process.wokeAt + newsMs) return true
     const lead = heard.length + 1 - unheard.length
-    return (
-      unheardInstances.length > 0 && (lead < 0 || (lead === 0 && isOutvoted) || now < process.wokeAt + newsMs)
-    )
+    return unheardInstances.length > 0 && (lead < 0 || (lead === 0 && isOutvoted))
   }
 
   /** Its node sees the hash give the key to another instance. A fault or a lever may let lookups differ from what holds see. */

@@ -55,7 +55,7 @@ test('any node reports keys that have been uneven for minutes, and names the opt
     expect(summariesOf(await examine(caller))).toEqual([])
     await net.run(30_000)
     expect(expectOnly(await examine(caller), 'keys-uneven')).toMatchObject({
-      severity: 'warning',
+      severity: 'info',
       summary: 'the held keys of Docs have been spread unevenly for minutes',
       evidence: [
         `a holds 60 keys, and the hash gives it ${60 - share().length}`,
