@@ -7,7 +7,7 @@ import { KeyMap, type KeyMapParts } from './key-map.ts'
 import { stampOf, type OwnLever, type Roster } from './rosters.ts'
 
 export interface AgreementParts
-  extends KeyMapParts, Pick<RegistryNode, 'tracker' | 'clock' | 'catchingUp' | 'nodeInfo'> {
+  extends KeyMapParts, Pick<RegistryNode, 'tracker' | 'clock' | 'catchingUp' | 'nodeInfo' | 'options'> {
   /** Sends the writes of this node when this turn of the event loop ends. */
   readonly flushSoon: () => void
 }
@@ -26,9 +26,9 @@ export interface Instances {
 
 /** What keeps a key from being taken. The numbers are those of the rules of `Agreement`. */
 export type Awaited =
-  /** 1, and the first moment of 3. It ends by itself. */
+  /** 1. It ends by itself. */
   | { readonly is: 'first answers' }
-  /** 2: this node knows an instance that is unknown here. 3: it has not answered. */
+  /** 2: this node knows an instance that is unknown here. 3 and 4: it has not answered. */
   | { readonly is: 'news' | 'answer'; readonly node: NodeId }
 
 const FIRST_ANSWERS: Awaited = { is: 'first answers' }
@@ -46,6 +46,8 @@ const ANSWER_MS = 200
  * 1. until this node is sure that it knows all instances: a node that is sure has listed it, or it has synced with its neighbours
  * 2. while a roster that lists this node has a stamp that is unknown here
  * 3. while a rival could have taken it, because no instance in the roster of that rival comes before it for this key
+ * 4. until half of the nodes agree. This node may be cut off, and the others may have changed too. After half of the down period,
+ *    `Majority` decides that
  */
 export class Agreement {
   /** Changes whenever `awaited` may give other answers. */
@@ -63,6 +65,8 @@ export class Agreement {
   #spellBeganAt = 0
   #spellWallMs = 0
   #isSure = false
+  /** Whether half of the nodes that take keys have agreed at some time in this spell. */
+  #hasHalf = false
   #published: Roster | undefined
   /** The present stamps, and past ones that a roster still has. */
   #known = new Set<string>()
@@ -90,7 +94,7 @@ export class Agreement {
    * @param takesKeys - false while this node may have missed writes of the others
    */
   review(instances: Instances, rosters: ReadonlyMap<NodeId, Roster>, takesKeys: boolean): void {
-    const { tracker, clock } = this.#parts
+    const { tracker, clock, options } = this.#parts
     const terms = new Map(instances.terms)
     if (!takesKeys) terms.delete(tracker.id)
     if (this.#spell === 0 || terms.get(tracker.id) !== this.#terms) this.#beginSpell(terms.get(tracker.id))
@@ -104,27 +108,33 @@ export class Agreement {
     const listOf = ({ stamps: text }: Roster): ReadonlySet<string> =>
       sets.getOrInsertComputed(text, () => new Set(text.split(' ')))
     const [rivals, sureNodes]: [NodeId[], NodeId[]] = [[], []]
+    let agreeing = 1
     for (const node of instances.nodes) {
       if (node === tracker.id) continue
       const roster = rosters.get(node)
       const list = roster && listOf(roster)
       if (own !== undefined && list?.has(own) === true && list.has(stamps.get(node) ?? '')) {
+        agreeing++
         if (roster?.state === 'sure') sureNodes.push(node)
       } else if (stamps.has(node) && roster?.state !== 'out') rivals.push(node)
     }
     this.sureNodes = sureNodes
     this.#isSure ||= sureNodes.length > 0
+    this.#hasHalf ||= agreeing >= rivals.length
 
     const lists = [...sets.values()]
     const past = takesKeys ? [...this.#known].filter((stamp) => lists.some((list) => list.has(stamp))) : []
     this.#known = new Set([...stamps.values(), ...past])
     const news = lists.find((list) => list.has(own ?? '') && !list.isSubsetOf(this.#known))
     const informed = news && rosters.entries().find(([, roster]) => sets.get(roster.stamps) === news)?.[0]
-    const answersAt = this.#spellBeganAt + ANSWER_MS
+    const answersAt =
+      this.#spellBeganAt + (this.#hasHalf ? ANSWER_MS : Math.max(ANSWER_MS, options.downPeriodMs / 2))
     const awaitsAnswers = rivals.length > 0 && clock.now() < answersAt
     this.dueAt = awaitsAnswers ? answersAt : Infinity
-    this.#awaitedByAll = informed === undefined ? FIRST_ANSWERS : { is: 'news', node: informed }
-    this.summary = informed ?? ''
+    const [rival] = awaitsAnswers ? rivals : []
+    if (informed !== undefined) this.#awaitedByAll = { is: 'news', node: informed }
+    else this.#awaitedByAll = rival === undefined ? FIRST_ANSWERS : { is: 'answer', node: rival }
+    this.summary = informed ?? rival ?? ''
 
     const state = own === undefined ? 'out' : this.#isSure ? 'sure' : 'new'
     const listed = [...stamps.values()].sort().join(' ')
@@ -165,7 +175,7 @@ export class Agreement {
     this.#terms = terms
     this.#spellBeganAt = this.#parts.clock.now()
     this.#spellWallMs = this.#parts.clock.wallNow()
-    this.#isSure = false
+    this.#isSure = this.#hasHalf = false
     if (terms === undefined) return
     void this.#parts.catchingUp.exchanged().then(() => {
       if (spell !== this.#spell) return

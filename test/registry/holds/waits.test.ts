@@ -145,3 +145,28 @@ test('under a lever shift, a new instance takes no key that a hung node may hold
     expect(holds).not.toEqual([])
     expect(heldKeys(requests)).toEqual([])
   }))
+
+test('an instance that changes just after it was cut off takes no key, because one on the other side may change too', () =>
+  withFleet(5, async ({ net, nodes, instanceOf }) => {
+    const [a, , , d, e] = nodes
+    net.partition(nodes.slice(0, 3), [d, e])
+    const requests = [a, e].map((node) => {
+      instanceOf(node).update({ weight: 1e6 })
+      return KEYS.map((key) => ask(node, key, { wait: true }))
+    })
+    await net.run(20_000)
+    expect(requests.map((each) => heldKeys(each).length > 0)).toEqual([true, false])
+  }))
+
+test('most instances that hang delay all keys of a new one only for half of the down period', () =>
+  withFleet(4, async ({ net, nodes: [a, b, c, d], join }) => {
+    const [fresh] = [await join('fresh'), await join('x'), await join('y')]
+    for (const node of [b, c, d]) node.stall(25_000)
+    const ofA = keysOf(a)
+    fresh.registry.register({ ...DOCS, weight: 1e6 })
+    const requests = ofA.map((key) => ask(fresh, key))
+    await net.run(14_000)
+    expect(heldKeys(requests)).toEqual([])
+    await net.run(2_000)
+    expect(heldKeys(requests)).toEqual(ofA)
+  }))
