@@ -40,7 +40,7 @@ export interface LifecycleParts {
   /** Leaves the cluster. Those who still wait for an instance get `reason`. */
   readonly leave: (reason: RollcallError) => Promise<void>
   /** `driver` is defined if the node has had a pubsub. */
-  readonly pubsub: { readonly driver: object | undefined; isStopping: boolean }
+  readonly pubsub: { readonly driver: object | undefined }
   readonly hasOpenHolds: () => boolean
   /** Drops the instances that the node last knew. */
   readonly forget: () => void
@@ -161,7 +161,6 @@ export class Lifecycle {
     this.#isShutDown = true
     this.#callHolds.add(SHUTDOWN)
     const { clock, registrations, pubsub } = this.#parts
-    pubsub.isStopping = true
     await registrations.drainAll()
     if (pubsub.driver !== undefined) {
       // A socket emits `close` up to two turns after its server. Its listeners may still publish.
@@ -176,9 +175,8 @@ export class Lifecycle {
   }
 
   async #leaveAndCleanUp(reason: RollcallError): Promise<void> {
-    const { tracker, pubsub, leave, forget, beforeEnd } = this.#parts
+    const { tracker, leave, forget, beforeEnd } = this.#parts
     this.#state = 'closing'
-    pubsub.isStopping = true
     this.drain.stopAccepting()
     tracker.closeBy(this.drain.deadline + LEAVE_MS)
     await leave(reason)
