@@ -19,7 +19,7 @@ export class BatchWriter {
   readonly #hand: BatchWriterParts['hand']
   readonly #memberOf: BatchWriterParts['memberOf']
   readonly #turn = new TurnBytes()
-  /** The numbers of the messages that this turn has left out, by the option `to`. */
+  /** The numbers of the messages that this turn has dropped, by the option `to`. */
   readonly #omitted = new Map<string | undefined, number>()
   #isFull = false
   #scratch: Buffer | undefined
@@ -35,7 +35,10 @@ export class BatchWriter {
     this.#hand = hand
   }
 
-  /** Returns false if the turn is full. It then stays so, because a later, shorter message would overtake the refused one. */
+  /**
+   * Returns false if the turn is full. It then stays so, because a later, shorter message would arrive before the gap. A dropped message
+   * still gets a number, so that its receivers report that gap.
+   */
   add(draft: Draft, to: string | undefined, maxBytes: number): boolean {
     const isLong = draft.mostBytes > BATCH_BYTES / 2
     if (isLong || to !== this.#to || this.#length + draft.mostBytes > BATCH_BYTES) this.seal()
@@ -44,7 +47,10 @@ export class BatchWriter {
     const before = this.#turn.before(this.#member)
     const room = maxBytes - before - cost
     this.#isFull ||= before > 0 && draft.mostBytes > room && lengthOf(draft) > room
-    if (this.#isFull) return false
+    if (this.#isFull) {
+      this.#omitted.set(to, 1 + (this.#omitted.get(to) ?? 0))
+      return false
+    }
     this.#to = to
     if (isLong) {
       const records = Buffer.allocUnsafeSlow(draft.mostBytes)
@@ -58,11 +64,6 @@ export class BatchWriter {
     this.#length = end
     this.#count++
     return true
-  }
-
-  /** A message that `add` has refused still gets a number, so that its receivers report a gap. */
-  omit(to: string | undefined): void {
-    this.#omitted.set(to, 1 + (this.#omitted.get(to) ?? 0))
   }
 
   /** Ends the batch that is being filled. */
@@ -85,9 +86,12 @@ export class BatchWriter {
     this.#omitted.clear()
   }
 
-  endTurn(): void {
+  /** Returns whether the turn was full. */
+  endTurn(): boolean {
+    const wasFull = this.#isFull
     this.sealAll()
     this.#turn.clear()
     this.#isFull = false
+    return wasFull
   }
 }

@@ -68,6 +68,7 @@ export class OwnMember {
       mayLackMembers: () => this.#mayLackMembers(),
       drop: this.drop,
       overflows: (node: NodeId) => this.#overflows(node),
+      overloaded: () => this.#overloaded(),
     }
     this.sender = board.add(name, 'sender', (end) => new MessageSender(board.local, end, parts))
   }
@@ -209,6 +210,12 @@ export class OwnMember {
   #overflows(node: NodeId): void {
     const message = `more than ${this.sender.maxQueueBytes} bytes (maxQueueBytes) wait for the member ${node}, so its oldest messages are dropped`
     this.#tell({ where: node, error: new RollcallError('ROLLCALL_LIMIT_EXCEEDED', message) })
+  }
+
+  #overloaded(): void {
+    const message = `the messages of one turn of the event loop exceeded ${this.sender.maxQueueBytes} bytes (maxQueueBytes), so the rest was dropped. Await flush() within a burst`
+    const where = this.#board.local.tracker.id
+    this.#tell({ where, error: new RollcallError('ROLLCALL_LIMIT_EXCEEDED', message) })
   }
 
   #tell(problem: PubSubEvents['problem'][0]): void {

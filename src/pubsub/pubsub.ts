@@ -130,26 +130,28 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
    * A payload is a `Uint8Array` or JSON, of at most 4 MiB. Fields that are `undefined` are left out, and `toJSON` is called. What
    * JSON would change, such as `NaN` or a `Map`, is refused.
    *
-   * Throws `ROLLCALL_INVALID_ARGUMENT`, and `ROLLCALL_CLOSED` after `close`. Throws `ROLLCALL_LIMIT_EXCEEDED` for a long payload, and
-   * when the messages of one turn of the event loop exceed `maxQueueBytes`: await `flush`, and go on. Then nothing is sent.
+   * Throws only for a mistake of the caller: `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_LIMIT_EXCEEDED` for a long payload, and
+   * `ROLLCALL_CLOSED` after `close`. What cannot be sent after a stop of the node is dropped, counted and logged.
    *
-   * A stop of the node never makes it throw. What cannot be sent any more is dropped, counted and logged.
+   * @returns false if the messages of this turn of the event loop exceed `maxQueueBytes`. This message and the rest of the turn are
+   * then dropped, with the events `problem` and `gap`. Await `flush` before you go on. True does not mean that the message will arrive
    */
   publish<Topic extends string>(
     topic: Topic,
     payload: MetaOf<Topics, Topic, Payload | object>,
     options?: PublishOptions,
-  ): void {
-    this.#publish(topic, payload, options, true)
-  }
-
-  /** @internal As `publish`, for callers that cannot wait. Above `maxQueueBytes` in one turn, the message is dropped, counted and logged. */
-  offer<Topic extends string>(
-    topic: Topic,
-    payload: MetaOf<Topics, Topic, Payload | object>,
-    options?: PublishOptions,
-  ): void {
-    this.#publish(topic, payload, options, false)
+  ): boolean {
+    if (options !== undefined) checkOptions(options, PUBLISH_OPTIONS)
+    const { event, to } = options ?? {}
+    checkName('topic', topic, WIRE_LIMITS.maxKeyBytes)
+    if (event !== undefined) checkName('event', event, WIRE_LIMITS.maxKeyBytes)
+    if (to !== undefined) checkName('to', to, WIRE_LIMITS.maxKeyBytes)
+    // A getter of the payload may publish or close, so nothing is changed or decided before this.
+    const draft = draftOf(topic, event ?? 'message', payload)
+    if (this.#isClosedByProgram && !this.#isAnswering) throw closedError()
+    if (this.#state !== 'left') return this.#member.sender.publish(draft, to)
+    this.#member.drop('stopped', 1)
+    return true
   }
 
   /** @internal As `flush`, but it waits only for this member. */
@@ -182,20 +184,6 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
-  }
-
-  #publish(topic: string, payload: unknown, options: PublishOptions | undefined, mayRefuse: boolean): void {
-    if (options !== undefined) checkOptions(options, PUBLISH_OPTIONS)
-    const { event, to } = options ?? {}
-    checkName('topic', topic, WIRE_LIMITS.maxKeyBytes)
-    if (event !== undefined) checkName('event', event, WIRE_LIMITS.maxKeyBytes)
-    if (to !== undefined) checkName('to', to, WIRE_LIMITS.maxKeyBytes)
-    // A getter of the payload may publish or close, so nothing is changed or decided before this.
-    const draft = draftOf(topic, event ?? 'message', payload)
-    if (this.#isClosedByProgram && !this.#isAnswering) throw closedError()
-    const isStopping = this.#state !== 'open' || this.#local.pubsub.isStopping
-    if (this.#state === 'left') this.#member.drop('stopped', 1)
-    else this.#member.sender.publish(draft, to, mayRefuse && !isStopping)
   }
 
   get #isAnswering(): boolean {

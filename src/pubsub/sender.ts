@@ -1,5 +1,4 @@
 import { outsideRequests } from '../base/context.ts'
-import { RollcallError } from '../base/errors.ts'
 import type { Timer } from '../base/time/clock.ts'
 import { sleep } from '../base/time/waits.ts'
 import type { NodeId } from '../core/frame.ts'
@@ -23,6 +22,8 @@ export interface MessageSenderParts {
   readonly drop: (reason: DropReason, count: number, node?: NodeId) => void
   /** The queue of this member has begun to overflow. Never called from within `publish`. */
   readonly overflows: (node: NodeId) => void
+  /** The turn that has just ended had more messages than a queue holds. */
+  readonly overloaded: () => void
 }
 
 interface Addressee {
@@ -76,19 +77,17 @@ export class MessageSender {
     })
   }
 
-  /** @param mayThrow - a message that does not fit into this turn is refused with `ROLLCALL_LIMIT_EXCEEDED`, and not dropped */
-  publish(draft: Draft, to: string | undefined, mayThrow: boolean): void {
+  /** Returns false if the message does not fit into this turn. */
+  publish(draft: Draft, to: string | undefined): boolean {
     if (this.#isStopped) {
       this.#parts.drop('stopped', 1)
-      return
+      return true
     }
-    if (!this.#batches.add(draft, to, this.maxQueueBytes)) {
-      if (mayThrow) throw burstError(this.maxQueueBytes)
-      this.#batches.omit(to)
-    }
+    const fits = this.#batches.add(draft, to, this.maxQueueBytes)
     if (this.#early !== undefined) this.#early.isForOthers ||= to !== this.#self.node
     this.#local.pubsub.counts.sent++
     this.#writeSoon()
+    return fits
   }
 
   /** Puts all that was published until now into the queues. */
@@ -119,7 +118,12 @@ export class MessageSender {
       reached.some((each) => this.#isFor(batch, each)) ||
       (hasSubscribed && (isFound || batch.to !== undefined) && this.#isFor(batch, this.#self))
     let count = reached.length > 0 || (isFound && hasSubscribed) ? 0 : queue.first
-    for (const batch of queue.toArray()) if (!isHole(batch) && !isGiven(batch)) count += batch.count
+    const members = [...served.values(), ...(this.#parts.own() ? [this.#self] : [])]
+    for (const batch of queue.toArray()) {
+      if (!isHole(batch)) count += isGiven(batch) ? 0 : batch.count
+      // `#give` has counted a hole for each member that got it.
+      else if (!members.some((each) => this.#isFor(batch, each))) this.#parts.drop('burst', batch.count)
+    }
     this.#parts.drop(isFound ? 'no-member' : 'not-joined', count)
   }
 
@@ -241,18 +245,13 @@ export class MessageSender {
 
   readonly #write = (): void => {
     this.#turn = undefined
-    this.#batches.endTurn()
+    const wasFull = this.#batches.endTurn()
     for (const outbox of this.links.values()) outbox.write()
     this.#parts.own()?.deliver()
     for (const node of this.#overflowing.splice(0)) this.#parts.overflows(node)
+    if (wasFull) this.#parts.overloaded()
   }
 }
-
-const burstError = (maxQueueBytes: number): RollcallError =>
-  new RollcallError(
-    'ROLLCALL_LIMIT_EXCEEDED',
-    `the messages of this turn of the event loop exceed maxQueueBytes, which is ${maxQueueBytes}. This one was not sent. Await flush(), and publish it again`,
-  )
 
 /** Names an end in the whole cluster. Each node chooses its own ids, and no node id has a line feed. */
 export const keyOf = ({ node, id }: Pick<ListedEnd, 'node' | 'id'>): string => `${node}\n${id}`

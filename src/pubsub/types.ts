@@ -32,7 +32,8 @@ export interface PubSubEvents {
   gap: [event: { readonly node: NodeId }]
   /**
    * No message passes between this node and the member with the id `where`, although both are up: `ROLLCALL_PUBSUB_UNREACHABLE`. Or
-   * that member is so far behind that its oldest messages are dropped: `ROLLCALL_LIMIT_EXCEEDED`.
+   * that member is so far behind that its oldest messages are dropped: `ROLLCALL_LIMIT_EXCEEDED`. With that code, `where` is this node
+   * if it has published more in one turn of the event loop than `maxQueueBytes` allows.
    */
   problem: [event: { readonly where: NodeId; readonly error: RollcallError }]
   /** The pubsub has closed. This is the last event. */

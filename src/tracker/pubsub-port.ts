@@ -42,7 +42,7 @@ export interface PubSubLoss {
    * - `overflow`: more than `maxQueueBytes` waited for the member
    * - `down`: the member went down before it had confirmed them, or has returned after it was down
    * - `unconfirmed`: the sender closed before that
-   * - `burst`: the messages of one turn exceeded `maxQueueBytes`, and `publish` was not allowed to throw
+   * - `burst`: the messages of one turn exceeded `maxQueueBytes`
    * - `stopped`: the node had left
    * - `not-joined`: the node did not find the other members in time
    * - `no-member`: no member that is up was meant
@@ -95,8 +95,6 @@ export class PubSubPort {
   readonly unreached = new Set<NodeId>()
   /** They get the losses of one turn together, in the next turn. They must not throw. */
   readonly lossListeners = new Set<(loss: PubSubLoss) => void>()
-  /** Whether a shutdown has begun. `publish` then drops what it would refuse. */
-  isStopping = false
   readonly #known: KnownNodes
 
   constructor(known: KnownNodes, parts: PubSubParts) {

@@ -1,45 +1,57 @@
 import { expect, it } from 'vitest'
-import { simulate } from '../../src/testing/index.ts'
+import { createPubSub } from '../../src/pubsub/index.ts'
+import { simAddress, SimNode, simulate } from '../../src/testing/index.ts'
 import { keptLog } from '../support/kept-log.ts'
-import { linksOf, lossesOf, members, numbers, publishAll, TOPIC, type Listening } from './members.ts'
+import { linksOf, lossesOf, members, numbers, publishAll, TOPIC } from './members.ts'
 
 const TIGHT = { maxQueueBytes: 200_000 }
 
-/** Publishes numbers until one is refused, and returns that one. */
-function fill({ pubsub }: Listening, first = 0, to?: string): number {
-  for (let number = first; ; number++) {
-    try {
-      pubsub.publish(TOPIC, number, { to })
-    } catch (error) {
-      expect(error).toMatchObject({ code: 'ROLLCALL_LIMIT_EXCEEDED' })
-      expect(String(error)).toMatch(/maxQueueBytes, which is 200000.*flush\(\)/)
-      return number
-    }
-  }
-}
-
-it('a burst is refused, the earlier messages arrive, and the sender goes on after flush', () =>
+it('a sender that flushes in time loses nothing of a burst', () =>
   simulate({ seed: 1 }, async (net) => {
     const [a, b] = await members(2, { net }, TIGHT)
-    let count = 0
-    for (let round = 0; round < 3; round++) {
-      count = fill(a, count)
-      await net.settle(a.pubsub.flush())
+    for (const number of numbers(21_000)) {
+      expect(a.pubsub.publish(TOPIC, number)).toBe(true)
+      // A record has 8 bytes, the topic, the event, two tabs and up to five digits.
+      if (number % 7_000 === 6_999) await net.settle(a.pubsub.flush())
     }
-    // A record has 8 bytes, the topic, the event, two tabs and up to five digits.
-    expect(count).toBeGreaterThan((3 * 195_000) / 26)
-    expect([a.seen, b.seen]).toEqual([numbers(count), numbers(count)])
-    expect(a.node.tracker.diagnostics().pubsub).toMatchObject({ sent: count, dropped: 0 })
+    expect([a.seen, b.seen]).toEqual([numbers(21_000), numbers(21_000)])
+    expect(a.node.tracker.diagnostics().pubsub).toMatchObject({ sent: 21_000, dropped: 0 })
   }))
 
-it('a short message does not overtake a long one that was refused', () =>
+it('each turn that is too full causes one problem, and the next turn has room again', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b] = await members(2, { net }, TIGHT)
+    const problems: unknown[] = []
+    a.pubsub.on('problem', ({ where, error }) => problems.push([where, error.code, error.message]))
+    const [text, gap] = ['x'.repeat(90_000), `gap ${a.node.id}`]
+    for (const round of [1, 2]) {
+      expect(numbers(4).map(() => a.pubsub.publish(TOPIC, text))).toEqual([true, true, false, false])
+      expect(problems).toHaveLength(round - 1)
+      await net.settle(a.pubsub.flush())
+    }
+    const problem = [a.node.id, 'ROLLCALL_LIMIT_EXCEEDED', expect.stringMatching(/200000 bytes.*flush\(\)/)]
+    expect(problems).toEqual([problem, problem])
+    expect(b.seen).toEqual([text, text, gap, text, text, gap])
+  }))
+
+it('a node that never joins counts each message of a burst', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const options = { logger: false as const }
+    const { tracker } = await SimNode.start({ net, name: 'a', join: [simAddress('nobody')], options })
+    const pubsub = createPubSub(tracker, { ...TIGHT, publishOnly: true })
+    expect(numbers(3).map(() => pubsub.publish(TOPIC, new Uint8Array(90_000)))).toEqual([true, true, false])
+    await net.settle(pubsub.close())
+    expect(tracker.diagnostics().pubsub).toMatchObject({ sent: 3, dropped: 3 })
+  }))
+
+it('a short message does not overtake a long one that was dropped', () =>
   simulate({ seed: 1 }, async (net) => {
     const [a, b] = await members(2, { net }, TIGHT)
     publishAll(a, [1])
-    expect(() => a.pubsub.publish(TOPIC, new Uint8Array(200_000))).toThrow('flush()')
-    expect(() => publishAll(a, [2])).toThrow('flush()')
+    expect(a.pubsub.publish(TOPIC, new Uint8Array(200_000))).toBe(false)
+    expect(a.pubsub.publish(TOPIC, 2)).toBe(false)
     await net.settle(a.pubsub.flush())
-    expect(b.seen).toEqual([1])
+    expect(b.seen).toEqual([1, `gap ${a.node.id}`])
   }))
 
 it('messages for different members do not add up to a burst', () =>
@@ -47,31 +59,30 @@ it('messages for different members do not add up to a burst', () =>
     const [a, b, c] = await members(3, { net }, TIGHT)
     const payload = new Uint8Array(120_000)
     for (const { node } of [b, c]) a.pubsub.publish(TOPIC, payload, { to: node.id })
-    expect(() => a.pubsub.publish(TOPIC, payload)).toThrow('flush()')
+    expect(a.pubsub.publish(TOPIC, payload)).toBe(false)
     await net.settle(a.pubsub.flush())
     a.pubsub.publish(TOPIC, payload)
-    expect(() => a.pubsub.publish(TOPIC, payload, { to: b.node.id })).toThrow('flush()')
+    expect(a.pubsub.publish(TOPIC, payload, { to: b.node.id })).toBe(false)
     await net.settle(a.pubsub.flush())
-    expect([b.seen.length, c.seen.length]).toEqual([2, 2])
+    expect([b.messages.length, c.messages.length]).toEqual([2, 2])
   }))
 
 it('messages for the id and for the name of one member add up', () =>
   simulate({ seed: 1 }, async (net) => {
     const [a, b] = await members(2, { net }, TIGHT)
     a.pubsub.publish(TOPIC, new Uint8Array(120_000), { to: b.node.id })
-    expect(() => a.pubsub.publish(TOPIC, new Uint8Array(120_000), { to: 'b' })).toThrow('flush()')
+    expect(a.pubsub.publish(TOPIC, new Uint8Array(120_000), { to: 'b' })).toBe(false)
   }))
 
-it.each(['offer', 'stop'])('%s drops the rest of a burst, and each member gets a gap', (way) =>
+it.each(['running', 'stopping'])('a %s node drops the rest of a burst, and each member gets a gap', (way) =>
   simulate({ seed: 1 }, async (net) => {
     const { logger, warnings } = keptLog()
     const [a, b] = await members(2, { net, each: (index) => (index === 0 ? { logger } : {}) }, TIGHT)
     const { id } = a.node
     const { tracker, registry } = a.node
-    const stopped = way === 'stop' ? registry.shutdown() : undefined
-    for (const number of numbers(50_000)) a.pubsub[way === 'offer' ? 'offer' : 'publish'](TOPIC, number)
+    const stopped = way === 'stopping' ? registry.shutdown() : undefined
+    const count = numbers(50_000).filter((number) => a.pubsub.publish(TOPIC, number)).length
     await net.settle(stopped ?? a.pubsub.flush())
-    const count = b.messages.length
     expect(count).toBeGreaterThan(7_000)
     for (const { seen } of [a, b]) expect(seen).toEqual([...numbers(count), `gap ${id}`])
     expect(tracker.diagnostics().pubsub.dropped).toBe(2 * (50_000 - count))

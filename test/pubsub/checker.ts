@@ -209,7 +209,7 @@ class World {
       const number = life.sent.length
       life.sent.push({ life: life.index, number, at: this.#now, to, topic })
       const filling = 'x'.repeat(mayOverflow && this.#chance(0.01) ? 40_000 : 100)
-      life.pubsub.offer(topic, [life.index, number, filling], { to })
+      life.pubsub.publish(topic, [life.index, number, filling], { to })
     }
     if (life.index >= SPARED || this.#flushes.has(this.#now)) return
     const at = this.#now
@@ -241,7 +241,7 @@ class World {
     }
     const withBacklog = (stop: () => unknown) => (): unknown => {
       slowDown({ node, pubsub: life.pubsub }, 'slow')
-      for (let count = 0; count < 200; count++) life.pubsub.offer('slow', 0, { to: life.id })
+      for (let count = 0; count < 200; count++) life.pubsub.publish('slow', 0, { to: life.id })
       this.#publish(node, false, life)
       return stop()
     }

@@ -194,7 +194,7 @@ describe('M3: no loss is silent', () => {
       const [deaf, sender] = [createPubSub(a!.registry), listen(b!, { maxQueueBytes: 1 })]
       await net.settle(deaf.whenReady())
       for (let round = 0; round < 10; round++) {
-        for (const number of numbers(10)) sender.pubsub.offer(TOPIC, number)
+        for (const number of numbers(10)) sender.pubsub.publish(TOPIC, number)
         await net.run(1_000)
       }
       expect(a!.tracker.diagnostics().pubsub.gaps).toBe(10)

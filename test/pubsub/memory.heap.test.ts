@@ -142,7 +142,7 @@ test(
       await net.settle(c.node.close())
       const growth = await heapGrowth(MIB, async () => {
         for (let round = 0; round < 100_000; round++) {
-          a.pubsub.offer('other', 'x'.repeat(500), { to: round % 2 ? `node ${round}` : undefined })
+          a.pubsub.publish('other', 'x'.repeat(500), { to: round % 2 ? `node ${round}` : undefined })
           c.pubsub.publish(TOPIC, round)
           if (round % 100 === 99) await net.run(20)
         }

@@ -89,7 +89,7 @@ export class Servers {
     const bytes = encode(message)
     const event = rooms && JSON.stringify([message.nsp, ...rooms])
     const hasAddress = nameFault(event, WIRE_LIMITS.maxKeyBytes) === undefined
-    this.pubsub.offer('message', bytes, hasAddress ? { event } : undefined)
+    this.pubsub.publish('message', bytes, hasAddress ? { event } : undefined)
   }
 
   /** Throws as `tell`. Resolves when each server has answered or is gone. */
@@ -117,7 +117,7 @@ export class Servers {
   /** Throws as `tell`. Returns the bytes that were sent. It is no loss if the server that has asked has gone, or this one. */
   answer(to: string, requestId: string, answer: Answer): number {
     const bytes = encode([requestId, answer])
-    if (this.others.includes(to)) this.pubsub.offer('answer', bytes, { to })
+    if (this.others.includes(to)) this.pubsub.publish('answer', bytes, { to })
     return bytes.length
   }
 
