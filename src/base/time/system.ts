@@ -17,7 +17,7 @@ const systemClocks = sharedByCopies(keyOfVersion('system clocks'), () => new Wea
 
 export const isSystemClock = (clock: Clock): boolean => systemClocks.has(clock)
 
-/** For a duration that another process compares with its own. The fake timers of a test do not stop or advance it. */
+/** For the time that work has taken. The fake timers of a test do not stop or advance it. */
 export const steadyNow = (clock: Clock): number => (isSystemClock(clock) ? realNow() : clock.now())
 
 /** The same clock, but its timers do not keep the process alive. A clock of a test stays as it is. */

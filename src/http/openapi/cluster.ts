@@ -143,6 +143,7 @@ const member = object({
   node: text,
   nodeName: text,
   publishOnly: flag,
+  subscribedOnly: flag,
   unknown: orNull({ ...text, description: 'Why the member told no figures.' }),
   behind: flag,
   waiting: orNull(count),

@@ -14,12 +14,14 @@ export function waysOf({ sockets, streams }: Readonly<Record<'sockets' | 'stream
 export function noteOn(member: {
   readonly behind: boolean
   readonly publishOnly: boolean
+  readonly subscribedOnly: boolean
   readonly unknown: string | null
 }): string {
-  const { behind, publishOnly, unknown } = member
+  const { behind, publishOnly, subscribedOnly, unknown } = member
   const notes = [
     behind && 'behind',
     publishOnly && 'only publishes',
+    subscribedOnly && 'only subscribed topics',
     unknown && `figures unknown: ${unknown}`,
   ]
   return notes.filter(Boolean).join(', ')

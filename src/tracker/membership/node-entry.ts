@@ -13,6 +13,10 @@ export type PubSubEnd = {
   readonly name: string
   readonly role: 'sender' | 'receiver'
   readonly id: string
+  /** A receiver whose senders leave out the topics without a subscriber. */
+  readonly subscribedOnly?: boolean
+  /** A receiver whose program has stopped using it, such as a server of Socket.IO that has closed. */
+  readonly idle?: boolean
 }
 
 /** Each end may cost every other node a stream, of which a peer accepts 64. */

@@ -147,6 +147,8 @@ export interface PubSubMember {
   readonly node: NodeId
   readonly nodeName: string
   readonly publishOnly: boolean
+  /** Whether it asks only for the topics to which it subscribes. */
+  readonly subscribedOnly: boolean
   /** Why it told no figures, for people. Null if it did. The senders may still tell what waits for it. */
   readonly unknown: string | null
   /** Whether a message has waited for over 5 s, and over three broadcast periods. */
