@@ -59,19 +59,14 @@ export class BatchQueue {
     return dropped
   }
 
-  /** Whether `push` would keep all batches. */
-  hasRoomFor({ records }: Batch, maxBytes: number): boolean {
-    return this.bytes + records.length + BATCH_COST_BYTES <= maxBytes
-  }
-
   /** Counts messages that were dropped before they got here. The queue must be empty. */
   skip(count: number): void {
     this.first = this.next = this.end += count
   }
 
-  /** The batch that `take` would return, or one so many places after it. */
-  peek(places = 0): Batch | undefined {
-    return this.#batches.peekAt(this.#taken + places)
+  /** The batch that `take` would return. */
+  peek(): Batch | undefined {
+    return this.#batches.peekAt(this.#taken)
   }
 
   /** The batch stays here until it is confirmed. */

@@ -2,7 +2,7 @@ import { WIRE_LIMITS } from '../wire/limits.ts'
 import type { PubSubHint } from '../wire/pubsub-message.ts'
 import { TAB } from './record-names.ts'
 
-// A hint names buckets in place of topics. Two topics in one bucket only make a message travel sooner. PROTOCOL.md has the hash.
+// A hint names buckets in place of topics. Two topics in one bucket only make a message travel in vain. PROTOCOL.md has the hash.
 
 const BUCKET_BITS = 17
 const FNV_OFFSET = 0x811c9dc5

@@ -9,6 +9,7 @@ import {
   type PubSubHello,
   type PubSubHint,
 } from '../wire/pubsub-message.ts'
+import { HintAnswers } from './hint-answers.ts'
 import { Patience } from './patience.ts'
 import { MAX_RECORD_BYTES } from './records.ts'
 import { Source, type Audience } from './source.ts'
@@ -40,10 +41,12 @@ export class Inbox {
   readonly node: NodeId
   /** Whether its node is up, and lists the sender. */
   isUp = true
+  readonly answers: HintAnswers
   readonly #owner: InboxOwner
   readonly #patience: Patience
   #source: Source | undefined
   #series = -1
+  #attempt = 0
   #channel: Channel | undefined
   /** `ended`: the end mark has arrived. `reported`: the sender went without it, which has caused a gap. */
   #state: 'open' | 'ended' | 'reported' = 'open'
@@ -55,6 +58,8 @@ export class Inbox {
       this.#patience.isOver ? owner.update() : this.#patience.expect(),
     )
     this.#patience.expect()
+    // The sender may go on leaving out messages. Without its stream it must begin a new one, which carries all, and tells of the rest.
+    this.answers = new HintAnswers(owner.local.clock, owner.hints, () => this.stop())
   }
 
   /** Whether it needs a connection to its node. */
@@ -102,20 +107,22 @@ export class Inbox {
   }
 
   tell(hint: PubSubHint): void {
+    if (!this.answers.isFollowing) return
     this.#channel?.send(encodePubSubMessage({ $case: 'hint', value: hint })).catch(() => undefined)
+    this.answers.watch()
   }
 
   stop(): void {
-    this.#patience.reset()
-    this.#channel?.abort(GIVEN_UP)
-    this.#channel = undefined
+    this.answers.giveUp()
+    this.#hangUp()
   }
 
   /** Reads a stream, which replaces the one before it. Resolves with true at the end mark. Throws if it breaks, or breaks a rule. */
   async read(incoming: Incoming): Promise<boolean> {
     const { hello, channel } = incoming
-    if (hello.series < this.#series) return false
-    this.stop()
+    const isOld = hello.series === this.#series ? hello.attempt < this.#attempt : hello.series < this.#series
+    if (isOld) return false
+    this.#hangUp()
     this.#channel = channel
     try {
       const source = this.#sourceFor(hello)
@@ -127,16 +134,26 @@ export class Inbox {
     }
   }
 
-  #sourceFor({ series, first, unsent, earlierMs }: PubSubHello): Source {
+  #hangUp(): void {
+    this.#patience.reset()
+    this.#channel?.abort(GIVEN_UP)
+    this.#channel = undefined
+  }
+
+  #sourceFor({ series, attempt, first, unsent, earlierMs, leftOut }: PubSubHello): Source {
     const { local, readyAt = Infinity } = this.#owner
     const known = this.#source
     const source = known !== undefined && series === this.#series ? known : new Source(this.#owner, this.node)
     this.#source = source
     this.#series = series
+    this.#attempt = attempt
+    const hasMissedLeftOut = this.answers.began(leftOut)
     // Without a record of this series, whatever was sent before may have been delivered, and must not be again.
     const start = source === known ? first : Math.max(first, unsent)
     const hasMissedEarlier = known !== undefined || local.clock.now() - (earlierMs ?? Infinity) > readyAt
-    if (source !== known && start === 0 && hasMissedEarlier) this.#owner.gap(this.node, 0)
+    const hasMissed = hasMissedLeftOut || (source !== known && hasMissedEarlier)
+    // `skipTo` reports a gap by itself.
+    if (hasMissed && start <= source.next) this.#owner.gap(this.node, 0)
     source.skipTo(start)
     return source
   }
@@ -154,7 +171,8 @@ export class Inbox {
       return channel.send(receipt).catch(() => undefined)
     }
     const greeted = tell(false)
-    this.tell(this.#owner.hints.whole)
+    const { whole } = this.#owner.hints
+    if (whole !== undefined) this.tell(whole)
     await greeted
     const parts: Uint8Array[] = []
     let bytes = 0
@@ -170,13 +188,16 @@ export class Inbox {
       const message = decodePubSubMessage(step.value)
       this.#patience.reset()
       if (!this.isUp) this.#patience.expect()
+      this.answers.progressed()
+      if (message?.$case === 'hinted') this.answers.answered(message.value)
       if (message?.$case === 'end') {
         source.skipTo(message.value)
         this.#state = 'ended'
+        this.answers.giveUp()
         return true
       }
       if (message?.$case !== 'piece') continue
-      const { first, data, more, ask, waits } = message.value
+      const { first, data, more, ask } = message.value
       bytes += data.length
       if (bytes > MAX_RECORD_BYTES)
         throw aboveLimit(`a published message has more than ${MAX_RECORD_BYTES} bytes`)
@@ -188,10 +209,11 @@ export class Inbox {
         const records =
           parts.length > 1 ? Buffer.concat(parts) : Buffer.from(data.buffer, data.byteOffset, data.length)
         bytes = parts.length = 0
-        source.begin(first, records, waits)
+        source.begin(first, records)
         while (!source.deliver()) {
           await sleep(clock, 0)
           if (this.#channel !== channel) return false
+          this.answers.progressed()
           if (clock.now() - toldAt > PROGRESS_MS) await tell(true)
         }
       }

@@ -1,3 +1,4 @@
+import { outsideRequests } from '../base/context.ts'
 import { RollcallError } from '../base/errors.ts'
 import type { NodeId } from '../core/frame.ts'
 import type { LocalNode } from '../tracker/local-node.ts'
@@ -91,7 +92,7 @@ export class OwnMember {
     this.#users.add(user)
     this.#joining.add(user)
     this.sender.maxQueueBytes = Math.max(this.sender.maxQueueBytes, maxQueueBytes)
-    if (isNews) board.announce()
+    if (this.#followUsers() || isNews) board.announce()
     board.awaitReadiness()
   }
 
@@ -104,12 +105,13 @@ export class OwnMember {
     await this.#board.local.catchingUp.exchanged()
     void this.#stopHolding()
     await receiver?.knowsMembers()
+    this.#followUsers()
     for (const user of users) user.ready()
   }
 
   /** The program may end its process right after it, so it logs once if the messages are still here. */
   async flush(only?: NodeId): Promise<void> {
-    await this.#flush(only)
+    await Promise.all([this.#flush(only), only === undefined && this.receiver?.knownToSenders()])
     if (this.#hasLoggedWait || !this.sender.isHolding || !this.#board.local.catchingUp.lacksCluster) return
     this.#hasLoggedWait = true
     this.#board.losses.logNotJoined(this.#name)
@@ -139,6 +141,7 @@ export class OwnMember {
       board.remove(receiver)
       this.receiver = undefined
     }
+    if (this.#followUsers()) board.announce()
     await this.#flush()
     const isLast = this.#users.size === 0 && board.members.get(this.#name) === this
     if (isLast) {
@@ -184,6 +187,19 @@ export class OwnMember {
     if (count === 0) return
     if (node !== undefined) this.#dropped.set(node, count + (this.#dropped.get(node) ?? 0))
     this.#board.losses.add({ name: this.#name, node, side: 'sender', reason, count })
+  }
+
+  /** Sets what the receiver asks for, and how it is listed. Returns whether the listing has changed. */
+  #followUsers(): boolean {
+    const { receiver } = this
+    if (receiver === undefined) return false
+    const users = [...this.#users].filter(({ options }) => !options.publishOnly)
+    const subscribedOnly = users.every(({ options }) => options.subscribedOnly)
+    // The first hint comes when the receiver is ready, so it has all subscriptions from before that.
+    outsideRequests(() => receiver.hints.enable(subscribedOnly && receiver.readyAt !== undefined))
+    const { name, role, id, ...before } = receiver.end
+    receiver.end = { name, role, id, ...(subscribedOnly && { subscribedOnly }) }
+    return subscribedOnly !== (before.subscribedOnly === true)
   }
 
   /**

@@ -6,6 +6,8 @@ export interface PubSubOptions {
   readonly name?: string | undefined
   /** This pubsub cannot subscribe, so other members send it nothing. */
   readonly publishOnly?: boolean | undefined
+  /** Other members send only the topics to which this node subscribes. A new subscription then counts after `flush`. It has no effect while the node has another subscribing pubsub of this name without it. */
+  readonly subscribedOnly?: boolean | undefined
   /** Most bytes that wait for one member. Above it, the oldest are dropped, and that member gets `gap`. It also limits one turn. */
   readonly maxQueueBytes?: number | undefined
 }
@@ -13,6 +15,7 @@ export interface PubSubOptions {
 export const PUBSUB_DEFAULTS = {
   name: 'default',
   publishOnly: false as boolean,
+  subscribedOnly: false as boolean,
   maxQueueBytes: 32 * 1024 * 1024,
 } as const satisfies PubSubOptions
 
@@ -28,12 +31,14 @@ export function resolvePubSubOptions(options: PubSubOptions): ResolvedPubSubOpti
   const {
     name = PUBSUB_DEFAULTS.name,
     publishOnly = PUBSUB_DEFAULTS.publishOnly,
+    subscribedOnly = PUBSUB_DEFAULTS.subscribedOnly,
     maxQueueBytes = PUBSUB_DEFAULTS.maxQueueBytes,
   } = options
   const fault = labelFault(name, MAX_NAME_BYTES)
   checkOption(fault === undefined, 'name', name, fault ?? '')
   checkOption(typeof publishOnly === 'boolean', 'publishOnly', publishOnly, 'must be true or false')
+  checkOption(typeof subscribedOnly === 'boolean', 'subscribedOnly', subscribedOnly, 'must be true or false')
   const isSize = Number.isSafeInteger(maxQueueBytes) && maxQueueBytes > 0
   checkOption(isSize, 'maxQueueBytes', maxQueueBytes, 'must be an integer of at least 1')
-  return { name, publishOnly, maxQueueBytes }
+  return { name, publishOnly, subscribedOnly, maxQueueBytes }
 }

@@ -7,6 +7,7 @@ import type { Channel } from '../tracker/ports.ts'
 import { wayOf, type PubSubLink } from '../tracker/pubsub-port.ts'
 import { decodePubSubMessage, type PubSubHello, type PubSubReceipt } from '../wire/pubsub-message.ts'
 import { BatchQueue } from './batch-queue.ts'
+import type { WantedBuckets } from './buckets.ts'
 import { Patience, PROGRESS_LIMIT_MS } from './patience.ts'
 import { SilenceCheck } from './silence-check.ts'
 import { SocketOffer } from './socket-offer.ts'
@@ -29,6 +30,8 @@ export class Outbox {
   isUnserved = false
   /** Messages that were published while its node was down. They count as dropped only if it returns. */
   missed = 0
+  /** Messages for which the receiver had no subscriber. They have no numbers. */
+  leftOut = 0
   readonly #local: LocalNode
   readonly #ids: Ids
   readonly #earlierAt: number | undefined
@@ -43,6 +46,7 @@ export class Outbox {
   #writer: StreamWriter | undefined
   #retry: Timer | undefined
   #failures = 0
+  #attempts = 0
   /** The part of the silence that came before this channel, ms. */
   #earlierSilenceMs = 0
   /** Messages from this number on were never sent. */
@@ -74,13 +78,13 @@ export class Outbox {
     return wayOf(this.#writer?.isOpen === true ? this.#writer.channel : undefined)
   }
 
-  write(): void {
-    this.#writer?.write()
+  /** The topics that the receiver has asked for on the present channel. Undefined: all. */
+  get buckets(): WantedBuckets | undefined {
+    return this.#writer?.wanted
   }
 
-  /** As `write`, also for the messages that wait for a subscriber. */
-  hurry(): void {
-    this.#writer?.hurry()
+  write(): void {
+    this.#writer?.write()
   }
 
   /** Asks for a receipt, which frees the queue, and shows whether the channel still works. */
@@ -93,7 +97,6 @@ export class Outbox {
   /** Resolves when the receiver has all that was pushed until now, or makes no progress. `write` must follow. */
   flushed(): Promise<void> | undefined {
     const emptied = this.#patience.isOver ? undefined : this.queue.emptied()
-    this.#writer?.release()
     this.#watch()
     return emptied
   }
@@ -104,7 +107,7 @@ export class Outbox {
     const ended = new Promise<void>((resolve) => (this.#onEnd = resolve))
     if (this.#writer !== undefined) this.#writer.mark = 'due'
     this.#watch()
-    this.hurry()
+    this.write()
     return ended
   }
 
@@ -226,7 +229,8 @@ export class Outbox {
   async #converse(channel: Channel): Promise<void> {
     const { clock, pubsub } = this.#local
     const earlierMs = this.#earlierAt === undefined ? undefined : Math.ceil(clock.now() - this.#earlierAt)
-    const hello = { ...this.#ids, first: this.queue.first, unsent: this.#unsent, earlierMs }
+    const counts = { first: this.queue.first, unsent: this.#unsent, leftOut: this.leftOut }
+    const hello = { ...this.#ids, ...counts, attempt: this.#attempts++, earlierMs }
     const writer = new StreamWriter(clock, channel, this.queue, hello)
     if (this.#onEnd !== undefined) writer.mark = 'due'
     this.failure = undefined

@@ -91,12 +91,15 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
    * A seed that finds no other node for 10 s counts as ready, as in `serve`. `publish` and `subscribe` need not wait for it.
    */
   async whenReady(): Promise<boolean> {
-    return (await this.#ready.promise) && !this.closed
+    if (!(await this.#ready.promise)) return false
+    await this.#member.receiver?.knownToSenders()
+    return !this.closed
   }
 
   /**
-   * Calls the listener with each message of the topic. It counts at once. If the listener throws, the other
-   * subscribers still get the message, and the error surfaces as `uncaughtException`. Nothing waits for an async listener.
+   * Calls the listener with each message of the topic. It counts at once. With the option `subscribedOnly`, it counts for the
+   * messages of other nodes after the next `flush` or `whenReady`. If the listener throws, the other subscribers
+   * still get the message, and the error surfaces as `uncaughtException`. Nothing waits for an async listener.
    *
    * Throws `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_LIMIT_EXCEEDED` and `ROLLCALL_CLOSED`.
    *
@@ -162,6 +165,9 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
   /**
    * Resolves when the listeners of each member have had all that was published until now. A fast sender awaits it now and then, so
    * that no queue overflows. A member that makes no progress for 5 s is not awaited until it does again. Never rejects.
+   *
+   * With the option `subscribedOnly`, it also waits until each sender knows the present subscriptions. One that is silent for 5 s is
+   * not awaited, and causes a `gap` if it has left out messages.
    */
   flush(): Promise<void> {
     return this.#closing ?? this.#member.flush()

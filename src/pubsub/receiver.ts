@@ -1,3 +1,4 @@
+import { outsideRequests } from '../base/context.ts'
 import type { NodeId } from '../core/frame.ts'
 import type { LocalNode } from '../tracker/local-node.ts'
 import type { PubSubEnd } from '../tracker/membership/node-entry.ts'
@@ -17,7 +18,8 @@ export interface ReceiverParts {
 /** Takes the messages of all senders of one name, also those of this node, and gives them to the subscribers. */
 export class Receiver implements InboxOwner {
   readonly local: LocalNode
-  readonly end: PubSubEnd
+  /** As the node lists it. */
+  end: PubSubEnd
   readonly hints: TopicHints
   readonly subscriptions: TopicListeners
   /** By `keyOf` of their senders. */
@@ -34,7 +36,7 @@ export class Receiver implements InboxOwner {
     this.end = end
     this.#parts = parts
     this.hints = new TopicHints(local.clock, (hint) => this.links.forEach((inbox) => inbox.tell(hint)))
-    this.subscriptions = new TopicListeners(local.clock, this.hints)
+    this.subscriptions = new TopicListeners(this.hints)
     this.own = new OwnMessages(this)
   }
 
@@ -43,6 +45,12 @@ export class Receiver implements InboxOwner {
     this.#knowsMembers = true
     this.update()
     return this.#ready.promise
+  }
+
+  /** Resolves when each sender knows the subscriptions of this moment, or has had its time. */
+  async knownToSenders(): Promise<void> {
+    const waits = this.links.values().map(({ answers }) => answers.known())
+    await Promise.all(outsideRequests(() => waits.filter((wait) => wait !== undefined).toArray()))
   }
 
   gap(node: NodeId, count: number): void {

@@ -75,12 +75,7 @@ export function endOfRecord(records: Buffer, at: number): number {
   return end
 }
 
-/** Whether one of these records, which this node has written, has its topic in one of the buckets. */
-export function hasTopicIn(records: Buffer, buckets: { has(bucket: number): boolean }): boolean {
-  for (let at = 0; at < records.length; at = endOfRecord(records, at))
-    if (buckets.has(bucketAt(records, at + HEADER_BYTES))) return true
-  return false
-}
+export const bucketOfRecord = (records: Buffer, at: number): number => bucketAt(records, at + HEADER_BYTES)
 
 /** Decodes a record whose end was checked, if its topic is wanted. Throws `ROLLCALL_FRAME_INVALID`. */
 export function readRecord(
@@ -90,7 +85,7 @@ export function readRecord(
   wanted: { mayWant(bucket: number): boolean; has(topic: string): boolean },
 ): PubSubMessage | undefined {
   const topicAt = at + HEADER_BYTES
-  const bucket = bucketAt(records, topicAt)
+  const bucket = bucketOfRecord(records, at)
   if (!wanted.mayWant(bucket)) return undefined
   const textEnd = topicAt + records.readUInt32BE(at)
   const topic = names.read(records, topicAt, textEnd, bucket)

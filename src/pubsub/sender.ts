@@ -5,6 +5,7 @@ import type { NodeId } from '../core/frame.ts'
 import type { LocalNode } from '../tracker/local-node.ts'
 import type { PubSubEnd } from '../tracker/membership/node-entry.ts'
 import type { ListedEnd } from '../tracker/pubsub-port.ts'
+import { BatchParts } from './batch-parts.ts'
 import { BatchQueue, isHole, type Batch } from './batch-queue.ts'
 import { BatchWriter } from './batch-writer.ts'
 import type { DropReason } from './losses.ts'
@@ -207,7 +208,15 @@ export class MessageSender {
     this.update()
     const own = this.#parts.own()
     let isGiven = own !== undefined && this.#give(batch, own)
-    for (const outbox of this.links.values()) if (this.#give(batch, outbox)) isGiven = true
+    // A message with `to` may answer a request that has overtaken the hint for its topic. And a hole has no topics.
+    const mayLeaveOut = batch.to === undefined && !isHole(batch)
+    let parts: BatchParts | undefined
+    for (const outbox of this.links.values()) {
+      const buckets = mayLeaveOut ? outbox.buckets : undefined
+      const part = buckets === undefined ? batch : (parts ??= new BatchParts(batch)).partFor(buckets)
+      outbox.leftOut += batch.count - (part?.count ?? 0)
+      if (part === undefined || this.#give(part, outbox)) isGiven = true
+    }
     this.#publishedAt = batch.at
     if (isGiven)
       for (const outbox of this.links.values())
@@ -224,9 +233,6 @@ export class MessageSender {
       queue.skip(batch.count)
       return false
     }
-    // Messages that only wait for a subscriber must not be the ones that an overflow drops.
-    if (member instanceof Outbox && !queue.hasRoomFor(batch, this.maxQueueBytes))
-      outsideRequests(() => member.hurry())
     const { isOverflowing } = queue
     this.#parts.drop('overflow', queue.push(batch, this.maxQueueBytes), node)
     if (isHole(batch)) this.#parts.drop('burst', batch.count, node)

@@ -16,6 +16,7 @@ const TO_NOBODY: PubSubHello = {
   first: 0,
   unsent: 0,
   earlierMs: undefined,
+  attempt: 0,
 }
 const DONE = new Error('the channel was only a question')
 

@@ -26,11 +26,6 @@ export class Source {
   #records: Buffer | undefined
   #at = 0
   #number = 0
-  /** The rest of that field of a piece, with its start at the end. */
-  #waits: number[] = []
-  #arrivedAt = 0
-  /** When a listener last had a message of this sender. */
-  #deliveredAt = -Infinity
   #busyMs = 0
 
   constructor(audience: Audience, node: NodeId) {
@@ -48,12 +43,10 @@ export class Source {
   }
 
   /** Takes a run of records, in place of the rest of the last one. `deliver` must follow. */
-  begin(first: number, records: Buffer, waits: readonly number[] = []): void {
+  begin(first: number, records: Buffer): void {
     this.#records = records
     this.#at = 0
     this.#number = first
-    this.#waits = waits.toReversed()
-    if (waits.length > 0) this.#arrivedAt = steadyNow(this.#audience.local.clock)
     this.skipTo(first)
   }
 
@@ -66,36 +59,21 @@ export class Source {
     while (this.#at < records.length) {
       const start = this.#at
       this.#at = endOfRecord(records, start)
-      const publishedBy = this.#publishedBy()
       if (this.#number++ !== this.next) continue
       const message = readRecord(records, start, this.node, subscriptions)
       const ownNumber = this.#isOwn ? this.next : undefined
       this.next++
       local.pubsub.counts.received++
-      if (message === undefined || !subscriptions.deliver(message, publishedBy, ownNumber)) continue
+      if (message === undefined || !subscriptions.deliver(message, ownNumber)) continue
       // Any listener may be slow, also after many quick ones. So the clock is read after each message that had one.
-      this.#deliveredAt = steadyNow(local.clock)
-      this.#busyMs += this.#deliveredAt - before
-      before = this.#deliveredAt
+      const now = steadyNow(local.clock)
+      this.#busyMs += now - before
+      before = now
       if (this.#busyMs < SLICE_MS) continue
       this.#busyMs = 0
       return false
     }
     this.#records = undefined
     return true
-  }
-
-  /**
-   * A time by which the next record was surely published. Each delay on its way only makes that later. A subscription that a listener
-   * has added gets all further messages of this sender, as if none had waited.
-   */
-  #publishedBy(): number {
-    const waits = this.#waits
-    const count = waits.pop()
-    if (count === undefined) return Infinity
-    const waitedMs = waits.at(-1) ?? 0
-    if (count > 1) waits.push(count - 1)
-    else waits.pop()
-    return Math.max(this.#arrivedAt - waitedMs, this.#deliveredAt)
   }
 }

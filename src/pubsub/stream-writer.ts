@@ -11,7 +11,7 @@ import {
   type PubSubHint,
 } from '../wire/pubsub-message.ts'
 import { isHole, type BatchQueue } from './batch-queue.ts'
-import { UnwantedMessages } from './unwanted-messages.ts'
+import { WantedBuckets } from './buckets.ts'
 
 /** Probes and beats share the link. They wait at most `queueMs` behind messages, or for 8 KiB on a very slow link. */
 const WINDOW = { firstBytes: 16 * 1024, leastBytes: 8 * 1024, queueMs: 200 }
@@ -27,14 +27,14 @@ export class StreamWriter {
   mark: 'none' | 'due' | 'sent' = 'none'
   /** It only finishes the records that it has begun, because another channel is about to take over. */
   isPausing = false
+  /** What the hints on this channel ask for. Undefined: all. */
+  wanted: WantedBuckets | undefined
   readonly #queue: BatchQueue
   readonly #window: LinkWindow
-  readonly #unwanted: UnwantedMessages
   readonly #answers = new Denque<(clockMs: number) => void>()
-  /** The records that are being sent in pieces, the number of the first one, and how long they have waited. */
+  /** The records that are being sent in pieces, and the number of the first one. */
   #rest: Buffer[] = []
   #first = 0
-  #waits: number[] = []
   /** The receipts that were asked for confirm the messages below this number. */
   #askedEnd = 0
   #isBusy = false
@@ -43,7 +43,6 @@ export class StreamWriter {
   constructor(clock: Clock, channel: Channel, queue: BatchQueue, hello: PubSubHello) {
     this.channel = channel
     this.#queue = queue
-    this.#unwanted = new UnwantedMessages(clock, queue, () => this.hurry())
     this.#window = new LinkWindow(
       clock,
       () => new Promise<number>((answer) => this.#answers.push(answer)),
@@ -77,18 +76,11 @@ export class StreamWriter {
   }
 
   hinted(hint: PubSubHint): void {
-    this.#unwanted.hinted(hint)
-    this.write()
-  }
-
-  /** The messages that are in the queue now wait for no subscriber. */
-  release(): void {
-    this.#unwanted.release()
-  }
-
-  hurry(): void {
-    this.release()
-    this.write()
+    if (hint.all) this.wanted = undefined
+    else (this.wanted ??= new WantedBuckets()).apply(hint)
+    // Nothing may follow the end mark.
+    if (this.mark === 'sent') return
+    this.channel.send(encodePubSubMessage({ $case: 'hinted', value: hint.version })).catch(this.#failed)
   }
 
   /**
@@ -118,8 +110,7 @@ export class StreamWriter {
       this.#ask()
     }
     if (ask || bytes > 0) {
-      const waits = more ? [] : this.#waits
-      this.#send([encodePieceHead({ first: this.#first, more, ask, waits }, bytes), ...data])
+      this.#send([encodePieceHead({ first: this.#first, more, ask }, bytes), ...data])
     } else if (this.mark === 'due' && queue.next === queue.end) {
       this.mark = 'sent'
       this.#send([encodePubSubMessage({ $case: 'end', value: queue.end })])
@@ -129,7 +120,6 @@ export class StreamWriter {
   /** Leaves the channel open. */
   stop(): void {
     this.#isStopped = true
-    this.release()
   }
 
   /**
@@ -140,16 +130,13 @@ export class StreamWriter {
     const queue = this.#queue
     const { next } = queue
     this.#first = next
-    if (this.#waits.length > 0) this.#waits = []
-    if (this.isPausing || next === queue.end || this.#unwanted.holds(pieceBytes)) return false
+    if (this.isPausing || next === queue.end) return false
     for (let batch; (batch = queue.peek()) !== undefined && isHole(batch);) queue.take()
     this.#first = queue.next
     const parts = this.#rest
     for (let bytes = 0, batch; (batch = queue.peek()) !== undefined; queue.take()) {
       bytes += batch.records.length
       if (isHole(batch) || (parts.length > 0 && bytes > pieceBytes)) break
-      const waitedMs = this.#unwanted.waitOf(batch)
-      if (waitedMs !== undefined) this.#waits.push(batch.count, waitedMs)
       parts.push(batch.records)
     }
     return this.#first > next

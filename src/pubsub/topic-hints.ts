@@ -9,10 +9,11 @@ const MAX_BUCKETS = 16_384
 const ROUND_MS = 1_000
 /** Each hint wakes every sender. Above so many in a round, it is cheaper to want all messages until the topics change less. */
 const MAX_HINTS_PER_ROUND = 40
-const ALL: PubSubHint = { all: true, added: [], removed: [] }
 
-/** Tells the senders of a receiver which topics have subscribers. */
+/** Tells the senders of a receiver which topics have subscribers, so that they can leave out the others. */
 export class TopicHints {
+  /** Rises whenever the receiver wants more than before. A hint follows by the end of the turn. */
+  version = 0
   readonly #clock: Clock
   readonly #tell: (hint: PubSubHint) => void
   /** The number of topics in each bucket. An empty one stays until the end of the round. */
@@ -20,7 +21,8 @@ export class TopicHints {
   readonly #emptied = new Set<number>()
   #added: number[] = []
   #hintsInRound = 0
-  #wantsAll = false
+  #isEnabled = false
+  #isAboveLimits = false
   #turn: Timer | undefined
   #round: Timer | undefined
 
@@ -29,10 +31,19 @@ export class TopicHints {
     this.#tell = tell
   }
 
-  /** The first hint of a stream. */
-  get whole(): PubSubHint {
-    const isAll = this.#wantsAll || this.#topics.size > MAX_BUCKETS
-    return isAll ? ALL : { all: false, added: asDifferences([...this.#topics.keys()]), removed: [] }
+  /** The first hint of a stream. Undefined while the receiver wants all. */
+  get whole(): PubSubHint | undefined {
+    const isAll = !this.#isEnabled || this.#isAboveLimits || this.#topics.size > MAX_BUCKETS
+    return isAll ? undefined : this.#hintOf([...this.#topics.keys()], [])
+  }
+
+  /** While it is not enabled, the receiver wants all. */
+  enable(isEnabled: boolean): void {
+    if (isEnabled === this.#isEnabled) return
+    this.#isEnabled = isEnabled
+    this.#isAboveLimits = this.#topics.size > MAX_BUCKETS
+    this.#added = []
+    this.#tellWhole()
   }
 
   /** False if no topic of this bucket has a subscriber. */
@@ -45,7 +56,8 @@ export class TopicHints {
     const bucket = bucketOf(topic)
     const count = this.#topics.get(bucket)
     this.#topics.set(bucket, (count ?? 0) + 1)
-    if (count !== undefined) return
+    if (count !== undefined || !this.#isEnabled) return
+    if (!this.#isAboveLimits) this.version++
     this.#added.push(bucket)
     this.#turn ??= this.#setTimer(() => this.#tellAdded(), 0)
   }
@@ -74,9 +86,18 @@ export class TopicHints {
     this.#added = []
     this.#hintsInRound++
     this.#beginRound()
-    if (this.#wantsAll) return
-    this.#wantsAll = this.#hintsInRound > MAX_HINTS_PER_ROUND || this.#topics.size > MAX_BUCKETS
-    this.#tell(this.#wantsAll ? ALL : { all: false, added: asDifferences(added), removed: [] })
+    if (this.#isAboveLimits) return
+    this.#isAboveLimits = this.#hintsInRound > MAX_HINTS_PER_ROUND || this.#topics.size > MAX_BUCKETS
+    if (this.#isAboveLimits) this.#tellWhole()
+    else this.#tell(this.#hintOf(added, []))
+  }
+
+  #tellWhole(): void {
+    this.#tell(this.whole ?? { all: true, added: [], removed: [], version: ++this.version })
+  }
+
+  #hintOf(added: readonly number[], removed: readonly number[]): PubSubHint {
+    return { all: false, added: asDifferences(added), removed: asDifferences(removed), version: this.version }
   }
 
   #beginRound(): void {
@@ -91,12 +112,13 @@ export class TopicHints {
     this.#emptied.clear()
     this.#round = undefined
     this.#hintsInRound = 0
-    if (!this.#wantsAll) {
-      if (removed.length > 0) this.#tell({ all: false, added: [], removed: asDifferences(removed) })
+    if (!this.#isEnabled) return
+    if (!this.#isAboveLimits) {
+      if (removed.length > 0) this.#tell(this.#hintOf([], removed))
     } else if (!isCalm) this.#beginRound()
     else if (this.#topics.size <= MAX_BUCKETS / 2) {
-      this.#wantsAll = false
-      this.#tell(this.whole)
+      this.#isAboveLimits = false
+      this.#tellWhole()
     }
   }
 

@@ -1,8 +1,6 @@
 import { ChurnMap } from '../base/churn-map.ts'
 import { inThisContext } from '../base/context.ts'
 import { guarded } from '../base/owned-callbacks.ts'
-import type { Clock } from '../base/time/clock.ts'
-import { steadyNow } from '../base/time/system.ts'
 import { throwUncaught } from '../base/uncaught.ts'
 import { canWrite } from '../tracker/monitors/follow.ts'
 import type { MonitorState } from '../tracker/monitors/monitor-state.ts'
@@ -21,16 +19,8 @@ export interface Subscriber {
   ownEnd: number
 }
 
-/**
- * A subscription counts from the start of its turn, which is taken to be at most so long ago, ms. A server may accept a client, and
- * subscribe for it only after that. What the client causes meanwhile must still arrive.
- */
-const TURN_MS = 200
-
 interface Entry {
   readonly serial: number
-  /** When it was added at the earliest, by `steadyNow`. */
-  readonly since: number
   readonly send: Listener
   readonly owner: Subscriber
 }
@@ -39,14 +29,12 @@ interface Entry {
 export class TopicListeners {
   /** Whether a listener is running. */
   isDelivering = false
-  readonly #clock: Clock
   readonly #hints: TopicHints
   /** In the order in which they were added. */
   readonly #topics = new ChurnMap<string, Set<Entry>>()
   #serial = 0
 
-  constructor(clock: Clock, hints: TopicHints) {
-    this.#clock = clock
+  constructor(hints: TopicHints) {
     this.#hints = hints
   }
 
@@ -66,7 +54,7 @@ export class TopicListeners {
       if (until.every(canWrite)) call(message)
       else end()
     })
-    const entry = { serial: this.#serial++, since: steadyNow(this.#clock) - TURN_MS, send, owner }
+    const entry = { serial: this.#serial++, send, owner }
     const entries = this.#topics.get(topic) ?? new Set<Entry>()
     const end = (): void => {
       if (!ends.delete(end)) return
@@ -87,15 +75,14 @@ export class TopicListeners {
   /**
    * A listener that is added meanwhile gets the next message. One that is removed gets no more. Returns whether there was one.
    *
-   * @param publishedBy - the message was surely published by this time, so it is not for a later subscription
    * @param ownNumber - its number, if it is a message of this node
    */
-  deliver(message: PubSubMessage, publishedBy: number, ownNumber = Number.MAX_SAFE_INTEGER): boolean {
+  deliver(message: PubSubMessage, ownNumber = Number.MAX_SAFE_INTEGER): boolean {
     let hasListener = false
     const firstNew = this.#serial
     this.isDelivering = true
-    for (const { serial, since, send, owner } of this.#topics.get(message.topic) ?? []) {
-      if (serial >= firstNew || since > publishedBy) break
+    for (const { serial, send, owner } of this.#topics.get(message.topic) ?? []) {
+      if (serial >= firstNew) break
       if (ownNumber < owner.ownFirst || ownNumber >= owner.ownEnd) continue
       hasListener = true
       try {

@@ -26,8 +26,8 @@ export interface PublishOptions {
 /** Payloads by event name. */
 export interface PubSubEvents {
   /**
-   * Messages of this node were lost, or may have been: its queue overflowed, one of both nodes took the other down, or it ended
-   * without a clean stop. Comes before its next message. Without a listener, it is logged.
+   * Messages of this node were lost, or may have been: its queue overflowed, one of both nodes took the other down, it ended
+   * without a clean stop, or it learnt too late of a subscription with `subscribedOnly`. Comes before its next message. Without a listener, it is logged.
    */
   gap: [event: { readonly node: NodeId }]
   /**

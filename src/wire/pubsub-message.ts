@@ -17,11 +17,9 @@ const NO_DATA = new Uint8Array(0)
 
 /** The bytes of a piece that come before its data. So the data, which all members share, is not copied for the encoder. */
 export function encodePieceHead(piece: Omit<PubSubPiece, 'data'>, dataBytes: number): Uint8Array {
-  const { first, more, ask, waits } = piece
+  const { first, more, ask } = piece
   const fields = encodeBytes((writer) =>
-    PubSubPiece.encode({ first, data: NO_DATA, more, ask, waits }, writer)
-      .uint32(SECOND_FIELD)
-      .uint32(dataBytes),
+    PubSubPiece.encode({ first, data: NO_DATA, more, ask }, writer).uint32(SECOND_FIELD).uint32(dataBytes),
   )
   return encodeBytes((writer) =>
     writer

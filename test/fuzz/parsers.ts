@@ -34,7 +34,10 @@ export const PARSERS: Readonly<Record<string, Target>> = {
   pubsub: {
     inputs: [
       publishedPiece(),
-      encodePubSubMessage({ $case: 'hint', value: { all: false, added: [7, 300], removed: [9] } }),
+      encodePubSubMessage({
+        $case: 'hint',
+        value: { all: false, added: [7, 300], removed: [9], version: 2 },
+      }),
     ],
     read: readPublished,
   },
@@ -64,7 +67,7 @@ function publishedPiece(): Uint8Array {
   )
   return encodePubSubMessage({
     $case: 'piece',
-    value: { first: 7, data, more: false, ask: true, waits: [2, 900] },
+    value: { first: 7, data, more: false, ask: true },
   })
 }
 

@@ -11,7 +11,7 @@ export interface Story {
   readonly seed: number
   readonly nodes: number
   readonly realistic: boolean
-  /** Only what must lose nothing: clean stops, broken connections, silent sockets and short pauses. */
+  /** Only what must lose nothing: clean stops, broken connections, silent sockets, short pauses and slow turns. */
   readonly isGentle: boolean
 }
 
@@ -21,12 +21,18 @@ interface Sent {
   readonly at: number
   readonly to: string | undefined
   readonly topic: string
+  /** Its place among all that happens in the story, also within one moment. */
+  readonly step: number
 }
 
 /** A subscription to one of `ROOMS`. */
 interface Visit {
   readonly topic: string
   readonly from: number
+  /** The step from which the promises hold: at once, or with `subscribedOnly` after a flush. */
+  countsFrom: number
+  /** The number of the last message of each life that had arrived before it. */
+  readonly arrived: ReadonlyMap<number, number>
   until: number
   readonly got: Sent[]
 }
@@ -49,6 +55,9 @@ interface Life {
   readonly index: number
   readonly id: string
   readonly pubsub: PubSub
+  readonly subscribedOnly: boolean
+  /** The number of the last message of each life that one of its listeners has had. */
+  readonly arrived: Map<number, number>
   /** How its node lists it. */
   readonly listing: string
   /** The listings that its node has shown. */
@@ -68,12 +77,14 @@ interface Life {
 /** No fault touches the first two nodes, or the link between them. */
 const SPARED = 2
 const STEP_MS = 250
-/** Their subscriptions come and go, so their messages often wait for a hint. */
+/** Their subscriptions come and go, so a member with `subscribedOnly` sends hints all the time. */
 const ROOMS = ['red', 'green', 'blue']
 /** M4: an exchange with a frozen neighbour takes up to 10 s, and the wait for a stream 5 s. */
 const LONGEST_WAIT_MS = 20_000
 /** A silent socket takes up to 4 s to be replaced, and a short pause 1 s. */
 const DELAY_MS = 5_000
+/** The longest delay of a link, if nothing is lost. */
+const LINK_MS = 5
 /** P5, with the default options. */
 const HEALING_MS = 200_000
 const PERMDOWN_MS = 90_000
@@ -87,8 +98,9 @@ class World {
   readonly #current = new Map<SimNode, Life>()
   /** Until when a node is frozen, or is busy with a stop. */
   readonly #busyUntil = new Map<SimNode, number>()
-  readonly #flushes = new Set<number>()
+  readonly #flushes = new Set<{ readonly at: number }>()
   #healAt = Infinity
+  #step = 0
 
   constructor(net: SimulatedNetwork, nodes: readonly SimNode[], isGentle: boolean) {
     this.#net = net
@@ -116,7 +128,8 @@ class World {
       if (hasFaults && this.#chance(0.01)) await this.#startJob()
       if (hasFaults && this.#chance(0.08)) this.#fault()
       await this.#net.run(this.#net.random.next() * 2 * STEP_MS)
-      expect(this.#now - Math.min(this.#now, ...this.#flushes), 'M4: flush').toBeLessThan(LONGEST_WAIT_MS)
+      const waits = Array.from(this.#flushes, ({ at }) => this.#now - at)
+      expect(Math.max(0, ...waits), 'M4: flush').toBeLessThan(LONGEST_WAIT_MS)
     }
   }
 
@@ -135,7 +148,9 @@ class World {
   #begin(node: SimNode): void {
     const isTight = !this.#isGentle && this.#nodes.indexOf(node) >= SPARED && this.#chance(0.5)
     const { tracker } = node
-    const pubsub = createPubSub(tracker, isTight ? { maxQueueBytes: 20_000 } : {})
+    // The two spared members are of different kinds.
+    const subscribedOnly = this.lives.length < SPARED ? this.lives.length === 1 : this.#chance(0.5)
+    const pubsub = createPubSub(tracker, { subscribedOnly, maxQueueBytes: isTight ? 20_000 : undefined })
     const listingsOf = (id?: string): string[] =>
       tracker
         .list('$node')
@@ -147,6 +162,8 @@ class World {
       index: this.lives.length,
       id: node.id,
       pubsub,
+      subscribedOnly,
+      arrived: new Map(),
       listing,
       known: new Set(),
       sent: [],
@@ -160,8 +177,7 @@ class World {
     pubsub.watchMembers(() => listingsOf().forEach((each) => life.readyAt < Infinity && life.known.add(each)))
     pubsub.on('gap', ({ node: gap }) => life.log.push({ at: this.#now, gap }))
     pubsub.subscribe('all', ({ payload, node: from }) => {
-      const [sender, number] = payload as [number, number]
-      life.log.push({ at: this.#now, got: this.lives[sender]!.sent[number]!, node: from })
+      life.log.push({ at: this.#now, got: this.#arrive(life, payload), node: from })
     })
     pubsub.subscribe('job', ({ payload }) => this.jobs[payload as number]!.reached.push(life.index))
     void pubsub.whenReady().then((isReady) => isReady && (life.readyAt = this.#now))
@@ -169,14 +185,31 @@ class World {
     this.#current.set(node, life)
   }
 
-  #visit(node: SimNode): void {
-    const { pubsub, visits } = this.#current.get(node)!
-    const visit: Visit = { topic: this.#pick(ROOMS)!, from: this.#now, until: Infinity, got: [] }
-    const end = pubsub.subscribe(visit.topic, ({ payload }) => {
-      const [sender, number] = payload as [number, number]
-      visit.got.push(this.lives[sender]!.sent[number]!)
-    })
+  #arrive(life: Life, payload: unknown): Sent {
+    const [sender, number] = payload as [number, number]
+    life.arrived.set(sender, number)
+    return this.lives[sender]!.sent[number]!
+  }
+
+  /** @param turnStep - the step at which its turn began */
+  #visit(node: SimNode, turnStep = this.#step): void {
+    const topic = this.#pick(ROOMS)!
+    const life = this.#current.get(node)!
+    const { pubsub, visits, subscribedOnly } = life
+    const arrived = new Map(life.arrived)
+    const visit: Visit = { topic, from: this.#now, countsFrom: Infinity, arrived, until: Infinity, got: [] }
+    const end = pubsub.subscribe(topic, ({ payload }) => visit.got.push(this.#arrive(life, payload)))
     visits.push(visit)
+    const count = (): void => {
+      visit.countsFrom = subscribedOnly ? this.#step : turnStep
+      // The message that is most likely to be left out.
+      const other = this.#pick(
+        this.#nodes.filter((each) => each.alive && this.#isFree(each) && this.#current.has(each)),
+      )
+      if (other !== undefined) this.#send(this.#current.get(other)!, topic, undefined, 100)
+    }
+    if (subscribedOnly) this.#flush(pubsub, count)
+    else count()
     this.#net.clock.setTimer(
       () => {
         visit.until = this.#now
@@ -206,15 +239,25 @@ class World {
     for (let left = mayOverflow && this.#chance(0.05) ? 50 : 2; left > 0; left--) {
       const to = this.#chance(0.2) ? this.#pick(this.#nodes)!.id : undefined
       const topic = this.#chance(0.5) ? 'all' : this.#pick(ROOMS)!
-      const number = life.sent.length
-      life.sent.push({ life: life.index, number, at: this.#now, to, topic })
-      const filling = 'x'.repeat(mayOverflow && this.#chance(0.01) ? 40_000 : 100)
-      life.pubsub.publish(topic, [life.index, number, filling], { to })
+      this.#send(life, topic, to, mayOverflow && this.#chance(0.01) ? 40_000 : 100)
     }
-    if (life.index >= SPARED || this.#flushes.has(this.#now)) return
-    const at = this.#now
-    this.#flushes.add(at)
-    void life.pubsub.flush().then(() => this.#flushes.delete(at))
+    if (life.index < SPARED) this.#flush(life.pubsub)
+  }
+
+  #send(life: Life, topic: string, to: string | undefined, bytes: number): void {
+    const number = life.sent.length
+    life.sent.push({ life: life.index, number, at: this.#now, to, topic, step: this.#step++ })
+    life.pubsub.publish(topic, [life.index, number, 'x'.repeat(bytes)], { to })
+  }
+
+  /** Only the members that no fault touches must end it in time. */
+  #flush(pubsub: PubSub, then?: () => void): void {
+    const wait = { at: this.#now }
+    if (this.lives.slice(0, SPARED).some((life) => life.pubsub === pubsub)) this.#flushes.add(wait)
+    void pubsub.flush().then(() => {
+      this.#flushes.delete(wait)
+      then?.()
+    })
   }
 
   #fault(): void {
@@ -232,11 +275,11 @@ class World {
       life.endedAt = this.#now
       this.#current.delete(node)
       this.#busyUntil.set(node, Infinity)
-      const at = this.#now
-      this.#flushes.add(at)
+      const wait = { at: this.#now }
+      this.#flushes.add(wait)
       void Promise.resolve(stop()).then(() => {
         this.#busyUntil.delete(node)
-        this.#flushes.delete(at)
+        this.#flushes.delete(wait)
       })
     }
     const withBacklog = (stop: () => unknown) => (): unknown => {
@@ -244,6 +287,12 @@ class World {
       for (let count = 0; count < 200; count++) life.pubsub.publish('slow', 0, { to: life.id })
       this.#publish(node, false, life)
       return stop()
+    }
+    /** It reads a state, is busy, and subscribes, all in one turn. What was published meanwhile must reach that subscription. */
+    const slowTurn = (): void => {
+      const [ms, step] = [300 + net.random.next() * 700, this.#step]
+      freeze(ms)
+      net.clock.setTimer(() => this.#visit(node, step), ms - 1)
     }
     const socket = this.#pick(life.sockets.opened.slice(-this.#nodes.length))
     const gentle = [
@@ -254,6 +303,7 @@ class World {
       () => end(() => life.pubsub.close()),
       () => node.transport.sever(this.#pick(this.#nodes)!.id),
       () => freeze(net.random.next() * 1_000),
+      slowTurn,
     ]
     const harsh = [
       () => end(() => node.crash()),
@@ -309,21 +359,33 @@ function checkPair(sender: Life, receiver: Life, calmAt: number): void {
   if (!receiver.isOver && isKnown) checkMissed(Infinity)
 }
 
-/** M1 and M2 for subscriptions that come and go. A message has `DELAY_MS` to arrive before its subscription ends. */
-function checkVisits(sender: Life, receiver: Life, calmAt: number): void {
-  for (const { topic, from, until, got } of receiver.visits) {
+/**
+ * M1 to M3 for subscriptions that come and go. A message has `DELAY_MS` to arrive before its subscription ends.
+ *
+ * @param delayMs - the longest time that a message needs between these two
+ */
+function checkVisits(sender: Life, receiver: Life, calmAt: number, delayMs: number): void {
+  const gaps = receiver.log.filter((event) => 'gap' in event && event.gap === sender.id)
+  for (const { topic, from, countsFrom, arrived, until, got } of receiver.visits) {
     const visit = `${topic} from ${sender.id} (${sender.index}) to ${receiver.id} (${receiver.index}) at ${from}`
     const ofSender = got.filter(({ life }) => life === sender.index)
     const numbers = ofSender.map(({ number }) => number)
     expect(numbers, `M1: ${visit}`).toEqual([...new Set(numbers)].sort((a, b) => a - b))
-    const start = Math.max(from, receiver.readyAt, calmAt)
+    const hadArrived = ({ number, at }: Sent): boolean =>
+      number <= (arrived.get(sender.index) ?? -1) || (at > receiver.readyAt && at < from - delayMs)
+    expect(ofSender.filter(hadArrived), `M2: old messages for ${visit}`).toEqual([])
     const end = Math.min(until, receiver.endedAt) - DELAY_MS
-    const isDue = ({ to = receiver.id, at, ...sent }: Sent): boolean =>
-      sent.topic === topic && to === receiver.id && at > start && at < end
+    const isDue = ({ to = receiver.id, at, step, ...sent }: Sent): boolean =>
+      sent.topic === topic && to === receiver.id && step >= countsFrom && at > receiver.readyAt && at < end
+    const missed = sender.sent.filter((sent) => isDue(sent) && !ofSender.includes(sent))
     expect(
-      sender.sent.filter((sent) => isDue(sent) && !ofSender.includes(sent)),
+      missed.filter(({ at }) => at > calmAt),
       `M2: ${visit}`,
     ).toEqual([])
+    // A message that is late may have found its subscription gone. But it is lost if a later one has passed it.
+    const lost = missed.findLast(({ number }) => number < (numbers.at(-1) ?? -1))
+    if (lost !== undefined)
+      expect(gaps.at(-1)?.at ?? -1, `M3: message ${lost.number} for ${visit}`).toBeGreaterThanOrEqual(lost.at)
   }
 }
 
@@ -357,9 +419,13 @@ export async function checkStory({ seed, nodes: count, realistic, isGentle }: St
     await net.run(30_000)
     for (const receiver of world.lives) {
       if (!receiver.isOver) expect(receiver.readyAt, `M2: ${receiver.id} is ready`).toBeLessThan(Infinity)
-      for (const sender of world.lives)
-        for (const check of [checkPair, checkVisits])
-          check(sender, receiver, sender.index < SPARED && receiver.index < SPARED ? 0 : calmAt)
+      for (const sender of world.lives) {
+        const isSpared = sender.index < SPARED && receiver.index < SPARED
+        checkPair(sender, receiver, isSpared ? 0 : calmAt)
+        // A message may need a few trips, because it waits for a receipt or for the change to a socket.
+        const delayMs = isSpared && isGentle && !realistic ? 10 * LINK_MS : Infinity
+        checkVisits(sender, receiver, isSpared ? 0 : calmAt, delayMs)
+      }
       for (const { got } of receiver.visits) totals.deliveries += got.length
       for (const event of receiver.log) totals['gap' in event ? 'gaps' : 'deliveries']++
     }

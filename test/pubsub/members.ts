@@ -1,5 +1,11 @@
 import { createPubSub, type PubSub, type PubSubMessage, type PubSubOptions } from '../../src/pubsub/index.ts'
-import { cluster, type ClusterOptions, type SimNode } from '../../src/testing/index.ts'
+import {
+  cluster,
+  simulate,
+  type ClusterOptions,
+  type SimNode,
+  type SimulatedNetwork,
+} from '../../src/testing/index.ts'
 import { localNodeOf } from '../../src/tracker/local-node.ts'
 import type { PubSubLoss } from '../../src/tracker/pubsub-port.ts'
 
@@ -32,6 +38,36 @@ export async function members(count: number, options: ClusterOptions, pubsub: Pu
   const all = (await cluster(count, options)).map((node) => listen(node, pubsub))
   await options.net.settle(Promise.all(all.map((each) => each.pubsub.whenReady())))
   return all as Several<Listening>
+}
+
+/** A test with two members, 2 ms apart. By default they have the option `subscribedOnly`. */
+export const withPair =
+  (
+    scenario: (a: Listening, b: Listening, net: SimulatedNetwork) => Promise<void>,
+    options: PubSubOptions = { subscribedOnly: true },
+  ) =>
+  () =>
+    simulate({ seed: 1, delayMs: [2, 2] }, async (net) => {
+      const [a, b] = await members(2, { net }, options)
+      await net.run(3_000)
+      await scenario(a, b, net)
+    })
+
+/** The number of messages that have reached the node, with a subscriber or without. */
+export const arrivedAt = ({ node }: Listening): number => node.tracker.diagnostics().pubsub.received
+
+export function subscribe({ pubsub }: Listening, topic: string): unknown[] {
+  const seen: unknown[] = []
+  pubsub.subscribe(topic, ({ payload }) => seen.push(payload))
+  return seen
+}
+
+/** Whether a message for this topic travels. */
+export async function isSent(from: Listening, to: Listening, topic: string): Promise<boolean> {
+  const before = arrivedAt(to)
+  from.pubsub.publish(topic, 0)
+  await from.node.net.settle(from.pubsub.flush())
+  return arrivedAt(to) > before
 }
 
 export const numbers = (count: number, first = 0): number[] =>

@@ -96,6 +96,32 @@ test(
 )
 
 test(
+  '100,000 hints and their flushes leave nothing behind, also if the sender is overdue',
+  () =>
+    simulate(quiet, async (net) => {
+      const [a, b] = await members(2, { net, logger: false }, { subscribedOnly: true })
+      b.pubsub.removeAllListeners('gap')
+      let [round, got] = [0, 0]
+      const growth = await heapGrowth(MIB, async () => {
+        for (const end = round + 100_000; round < end; round++) {
+          if (round % 1_000 === 0) a.node.stall(6_000)
+          const unsubscribe = b.pubsub.subscribe(`user:${round}`, () => got++)
+          void b.pubsub.flush()
+          await net.run(20)
+          for (const topic of [`user:${round}`, 'unheard']) a.pubsub.publish(topic, round)
+          await net.run(20)
+          unsubscribe()
+        }
+      })
+      expect(growth).toBeLessThan(MIB)
+      expect(got).toBeGreaterThan(0.7 * round)
+      expect(b.node.tracker.diagnostics().pubsub.received).toBeLessThan(1.3 * round)
+      expect(b.node.tracker.diagnostics().pubsub.gaps).toBeGreaterThan(0)
+    }),
+  120_000,
+)
+
+test(
   'pubsubs that come and go, and streams that break, leave nothing behind',
   () =>
     simulate(quiet, async (net) => {

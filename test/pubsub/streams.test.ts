@@ -20,7 +20,7 @@ function record(text: string, bytes = Buffer.of()): Buffer {
 
 const piece = (first: number, data: Buffer, more = false): PubSubMessage => ({
   $case: 'piece',
-  value: { first, data, more, ask: false, waits: [] },
+  value: { first, data, more, ask: false },
 })
 const numbered = (number: number): PubSubMessage => piece(number, record(`${TOPIC}\tmessage\t${number}`))
 
@@ -44,12 +44,9 @@ const withPeer = (scenario: (scene: Scene) => Promise<void>) =>
       const channel = await net.settle(peer.transport.open(node.id, 'pubsub', new AbortController().signal))
       const answers: string[] = []
       void (async () => {
-        for await (const bytes of channel.messages) {
-          const kind = decodePubSubMessage(bytes)!.$case
-          if (kind !== 'hint') answers.push(kind)
-        }
+        for await (const bytes of channel.messages) answers.push(decodePubSubMessage(bytes)!.$case)
       })().catch(() => answers.push('reset'))
-      const hello = { sender: 'own', receiver, series: 1, first: 0, unsent: 0, ...fields }
+      const hello = { sender: 'own', receiver, series: 1, attempt: 0, first: 0, unsent: 0, ...fields }
       for (const message of [{ $case: 'hello', value: hello } as const, ...messages])
         channel.send('$case' in message ? encodePubSubMessage(message) : message).catch(() => undefined)
       await net.run(500)
@@ -80,6 +77,13 @@ it('a new series causes a gap, and an older one is refused', () =>
     expect(await send([numbered(1)])).toEqual(['reset'])
     await send([numbered(0), numbered(1)], { series: 3, unsent: 1 })
     expect(member.seen).toEqual([0, `gap ${peer.id}`, 0, `gap ${peer.id}`, 1])
+  }))
+
+it('a hello that a later one of its series has overtaken is refused', () =>
+  withPeer(async ({ member, send }) => {
+    const later = await send([numbered(0)], { attempt: 2 })
+    expect(await send([numbered(1)], { attempt: 1 })).toEqual(['reset'])
+    expect([later, member.seen]).toEqual([['receipt'], [0]])
   }))
 
 it('a sender that its node does not list is refused, and so is a receiver that does not exist', () =>
@@ -132,7 +136,10 @@ it('a goodbye that overtakes the last messages causes no gap, unless the mark st
         peer.transport.open(member.node.id, 'pubsub', new AbortController().signal),
       )
       const send = (message: PubSubMessage) => net.settle(channel.send(encodePubSubMessage(message)))
-      await send({ $case: 'hello', value: { sender: 'own', receiver, series: 0, first: 0, unsent: 0 } })
+      await send({
+        $case: 'hello',
+        value: { sender: 'own', receiver, series: 0, attempt: 0, first: 0, unsent: 0 },
+      })
       pubsub.parts.announce([])
       for (const number of [0, 1, 2]) {
         await net.run(4_000)

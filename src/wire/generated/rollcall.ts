@@ -306,6 +306,9 @@ export interface PubSubMessage {
     /** The receiver takes no more messages: it has read the end mark, or does not exist. */
     { readonly $case: "closed"; readonly value: boolean }
     | { readonly $case: "hint"; readonly value: PubSubHint }
+    | //
+    /** The answer to a hint: its `version`. */
+    { readonly $case: "hinted"; readonly value: number }
     | undefined;
 }
 
@@ -321,7 +324,15 @@ export interface PubSubHello {
   /** Messages with this or a higher number have never been sent. */
   readonly unsent: number;
   /** The time since the sender last published before this series began. Absent if it never did. */
-  readonly earlierMs?: number | undefined;
+  readonly earlierMs?:
+    | number
+    | undefined;
+  /** The number of messages of this series that hints have made the sender leave out. Absent if it reads no hints. */
+  readonly leftOut?:
+    | number
+    | undefined;
+  /** Rises with each stream of a series. */
+  readonly attempt: number;
 }
 
 export interface PubSubPiece {
@@ -333,8 +344,6 @@ export interface PubSubPiece {
   readonly more: boolean;
   /** It asks for a receipt. */
   readonly ask: boolean;
-  /** Only without `more`. Pairs, from the first record on: so many records have waited for a subscriber for at least so many ms. */
-  readonly waits: readonly number[];
 }
 
 /** The buckets of the topics that have a subscriber. Each list rises, and has the difference to the bucket before, or to 0. */
@@ -343,6 +352,8 @@ export interface PubSubHint {
   readonly all: boolean;
   readonly added: readonly number[];
   readonly removed: readonly number[];
+  /** Rises whenever the receiver wants more than before. */
+  readonly version: number;
 }
 
 export interface PubSubReceipt {
@@ -2522,7 +2533,10 @@ export const PubSubMessage: MessageFns<PubSubMessage> = {
         writer.uint32(40).bool(message.kind.value);
         break;
       case "hint":
-        PubSubHint.encode(message.kind.value, writer.uint32(50).fork()).join();
+        PubSubHint.encode(message.kind.value, writer.uint32(58).fork()).join();
+        break;
+      case "hinted":
+        writer.uint32(64).uint64(message.kind.value);
         break;
     }
     return writer;
@@ -2581,12 +2595,20 @@ export const PubSubMessage: MessageFns<PubSubMessage> = {
             message.kind = { $case: "closed", value: reader.bool() };
             continue;
           }
-          case 6: {
-            if (tag !== 50) {
+          case 7: {
+            if (tag !== 58) {
               break;
             }
 
             message.kind = { $case: "hint", value: PubSubHint.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.kind = { $case: "hinted", value: longToNumber(reader.uint64()) };
             continue;
           }
         }
@@ -2603,7 +2625,16 @@ export const PubSubMessage: MessageFns<PubSubMessage> = {
 };
 
 function createBasePubSubHello(): PubSubHello {
-  return { sender: "", receiver: "", series: 0, first: 0, unsent: 0, earlierMs: undefined };
+  return {
+    sender: "",
+    receiver: "",
+    series: 0,
+    first: 0,
+    unsent: 0,
+    earlierMs: undefined,
+    leftOut: undefined,
+    attempt: 0,
+  };
 }
 
 export const PubSubHello: MessageFns<PubSubHello> = {
@@ -2625,6 +2656,12 @@ export const PubSubHello: MessageFns<PubSubHello> = {
     }
     if (message.earlierMs !== undefined) {
       writer.uint32(48).uint64(message.earlierMs);
+    }
+    if (message.leftOut !== undefined) {
+      writer.uint32(56).uint64(message.leftOut);
+    }
+    if (message.attempt !== 0) {
+      writer.uint32(64).uint64(message.attempt);
     }
     return writer;
   },
@@ -2690,6 +2727,22 @@ export const PubSubHello: MessageFns<PubSubHello> = {
             message.earlierMs = longToNumber(reader.uint64());
             continue;
           }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.leftOut = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.attempt = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2704,7 +2757,7 @@ export const PubSubHello: MessageFns<PubSubHello> = {
 };
 
 function createBasePubSubPiece(): PubSubPiece {
-  return { first: 0, data: new Uint8Array(0), more: false, ask: false, waits: [] };
+  return { first: 0, data: new Uint8Array(0), more: false, ask: false };
 }
 
 export const PubSubPiece: MessageFns<PubSubPiece> = {
@@ -2720,13 +2773,6 @@ export const PubSubPiece: MessageFns<PubSubPiece> = {
     }
     if (message.ask !== false) {
       writer.uint32(32).bool(message.ask);
-    }
-    if (message.waits.length !== 0) {
-      writer.uint32(42).fork();
-      for (const v of message.waits) {
-        writer.uint32(v);
-      }
-      writer.join();
     }
     return writer;
   },
@@ -2776,24 +2822,6 @@ export const PubSubPiece: MessageFns<PubSubPiece> = {
             message.ask = reader.bool();
             continue;
           }
-          case 5: {
-            if (tag === 40) {
-              message.waits.push(reader.uint32());
-
-              continue;
-            }
-
-            if (tag === 42) {
-              const end2 = reader.uint32() + reader.pos;
-              while (reader.pos < end2) {
-                message.waits.push(reader.uint32());
-              }
-
-              continue;
-            }
-
-            break;
-          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2808,7 +2836,7 @@ export const PubSubPiece: MessageFns<PubSubPiece> = {
 };
 
 function createBasePubSubHint(): PubSubHint {
-  return { all: false, added: [], removed: [] };
+  return { all: false, added: [], removed: [], version: 0 };
 }
 
 export const PubSubHint: MessageFns<PubSubHint> = {
@@ -2829,6 +2857,9 @@ export const PubSubHint: MessageFns<PubSubHint> = {
         writer.uint32(v);
       }
       writer.join();
+    }
+    if (message.version !== 0) {
+      writer.uint32(32).uint64(message.version);
     }
     return writer;
   },
@@ -2889,6 +2920,14 @@ export const PubSubHint: MessageFns<PubSubHint> = {
             }
 
             break;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.version = longToNumber(reader.uint64());
+            continue;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

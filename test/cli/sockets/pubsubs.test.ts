@@ -75,13 +75,13 @@ test('losses are listed, and names cannot control the terminal', async () => {
   const members = [
     { ...chat!.members[0]!, ...unknown, unknown: 'it runs rollcall 0.12.0' },
     { ...chat!.members[1]!, behind: true, behindMs: 6_500, publishOnly: true, sockets: 2 },
-    { ...chat!.members[1]!, streams: 0 },
+    { ...chat!.members[1]!, streams: 0, subscribedOnly: true },
   ]
   const text = printPubSubs([{ name: 'chat', members, complete: false, losses: [] }], Infinity, false)
   expect(cellsOf(text).slice(1)).toEqual([
     ['chat', 'a', '?', '0', '?', '0', '?', '?', 'figures unknown: it runs rollcall 0.12.0'],
     ['chat', 'b', '0', '0', '6.5 s', '0', '148', '2 by socket, 1 by stream', 'behind, only publishes'],
-    ['chat', 'b', '0', '0', '0.0 s', '0', '148', 'none'],
+    ['chat', 'b', '0', '0', '0.0 s', '0', '148', 'none', 'only subscribed topics'],
     [''],
     [expect.stringContaining('more may wait')],
   ])

@@ -45,8 +45,11 @@ export function pubsubsOf(
   for (const node of nodes.filter(({ reason }) => !ENDED.includes(reason)).sort(byName))
     for (const [name, ends] of Map.groupBy(endsOf(node.id), (end) => end.name)) {
       const publishOnly = ends.every(({ role }) => role === 'sender')
+      const subscribedOnly = ends.some((end) => end.subscribedOnly === true)
       const itsSenders = publishOnly ? [] : (senders.get(`${node.id} ${name}`) ?? [])
-      members.getOrInsert(name, []).push(memberOf(look, name, node, publishOnly, itsSenders))
+      members
+        .getOrInsert(name, [])
+        .push(memberOf(look, name, node, { publishOnly, subscribedOnly }, itsSenders))
     }
   const losses = recentLosses(look)
   return [...new Set([...members.keys(), ...losses.keys()])].sort().map((name) => {
@@ -60,7 +63,7 @@ function memberOf(
   look: Look,
   name: string,
   { id, name: nodeName }: NodeInfo,
-  publishOnly: boolean,
+  options: Pick<PubSubMember, 'publishOnly' | 'subscribedOnly'>,
   senders: readonly Sender[],
 ): PubSubMember {
   const own = look.viewOf(id)?.pubsubs?.names.find((row) => row.name === name)
@@ -71,7 +74,7 @@ function memberOf(
   return {
     node: id,
     nodeName,
-    publishOnly,
+    ...options,
     unknown: own === undefined ? whyUnknown(look, id) : null,
     behind: senders.some(({ behind }) => behind),
     waiting: sumOf('waiting'),
