@@ -39,6 +39,7 @@ interface Visit {
 
 /** A node that publishes one message and ends. */
 interface Job {
+  id?: string
   readonly startedAt: number
   /** Whether its seed is one that no fault touches. */
   readonly hasSeed: boolean
@@ -69,6 +70,7 @@ interface Life {
   ))[]
   readonly visits: Visit[]
   readonly sockets: ReturnType<typeof giveSockets>
+  readonly startedAt: number
   readyAt: number
   endedAt: number
   isOver: boolean
@@ -170,6 +172,7 @@ class World {
       log: [],
       visits: [],
       sockets: giveSockets(node),
+      startedAt: this.#now,
       readyAt: Infinity,
       endedAt: Infinity,
       isOver: false,
@@ -230,6 +233,7 @@ class World {
     const setup = { net: this.#net, name: `job${number}`, join: [seed.address], options: { logger } }
     const node = await SimNode.start(setup)
     const { tracker } = node
+    job.id = node.id
     createPubSub(tracker, { publishOnly: this.#chance(0.5) }).publish('job', number)
     void node.close().then(() => (job.dropped = tracker.diagnostics().pubsub.dropped))
   }
@@ -427,7 +431,11 @@ export async function checkStory({ seed, nodes: count, realistic, isGentle }: St
         checkVisits(sender, receiver, isSpared ? 0 : calmAt, delayMs)
       }
       for (const { got } of receiver.visits) totals.deliveries += got.length
-      for (const event of receiver.log) totals['gap' in event ? 'gaps' : 'deliveries']++
+      // A paused node may pass on the beat of a job to a member that started after it. That member cannot tell that it has missed nothing.
+      const earlier = world.jobs.filter(({ startedAt }) => startedAt < receiver.startedAt).map(({ id }) => id)
+      for (const event of receiver.log)
+        if ('got' in event) totals.deliveries++
+        else if (!earlier.includes(event.gap)) totals.gaps++
     }
     for (const job of world.jobs) checkJob(job, world.lives)
     for (const [index, { log }] of world.lives.slice(0, SPARED).entries()) {
