@@ -76,10 +76,15 @@ export class OwnMember {
 
   /** The other nodes that are up, and receive. */
   get others(): NodeId[] {
-    const ends = this.#board
-      .listed(this.#name)
-      .filter(({ role, status }) => role === 'receiver' && status === 'up')
-    return [...new Set(ends.map(({ node }) => node))]
+    return this.#receivers(() => true)
+  }
+
+  get activeOthers(): NodeId[] {
+    return this.#receivers(({ idle }) => idle !== true)
+  }
+
+  setIdle(isIdle: boolean): void {
+    if (this.receiver?.setFlag('idle', isIdle) === true) this.#board.announce()
   }
 
   join(user: User): void {
@@ -197,9 +202,14 @@ export class OwnMember {
     const subscribedOnly = users.every(({ options }) => options.subscribedOnly)
     // The first hint comes when the receiver is ready, so it has all subscriptions from before that.
     outsideRequests(() => receiver.hints.enable(subscribedOnly && receiver.readyAt !== undefined))
-    const { name, role, id, ...before } = receiver.end
-    receiver.end = { name, role, id, ...(subscribedOnly && { subscribedOnly }) }
-    return subscribedOnly !== (before.subscribedOnly === true)
+    return receiver.setFlag('subscribedOnly', subscribedOnly)
+  }
+
+  #receivers(isMeant: (end: ListedEnd) => boolean): NodeId[] {
+    const ends = this.#board
+      .listed(this.#name)
+      .filter((end) => end.role === 'receiver' && end.status === 'up' && isMeant(end))
+    return [...new Set(ends.map(({ node }) => node))]
   }
 
   /**

@@ -78,6 +78,16 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
     return this.#member.others
   }
 
+  /** @internal The `members` that have not called `setIdle(true)`. */
+  get activeMembers(): readonly NodeId[] {
+    return this.#member.activeOthers
+  }
+
+  /** @internal Tells the other nodes whether the program has stopped using this member. It changes no delivery. */
+  setIdle(isIdle: boolean): void {
+    if (!this.closed) outsideRequests(() => this.#member.setIdle(isIdle))
+  }
+
   /** @internal Calls back whenever `members` may have changed. A member that stops cleanly leaves after its last message. */
   watchMembers(listener: () => void): () => void {
     this.#watchers.add(listener)

@@ -53,6 +53,13 @@ export class Receiver implements InboxOwner {
     await Promise.all(outsideRequests(() => waits.filter((wait) => wait !== undefined).toArray()))
   }
 
+  /** Returns whether `end` has changed. A flag that is false is left out, because each node stores the ends of all others. */
+  setFlag(flag: 'subscribedOnly' | 'idle', isSet: boolean): boolean {
+    const { [flag]: wasSet = false, ...rest } = this.end
+    this.end = isSet ? { ...rest, [flag]: true } : rest
+    return isSet !== wasSet
+  }
+
   gap(node: NodeId, count: number): void {
     if (!this.#isStopped) this.#parts.gap(node, count)
   }

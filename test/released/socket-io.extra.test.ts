@@ -6,23 +6,29 @@ import { Server } from 'socket.io'
 import { expect, onTestFinished } from 'vitest'
 import type * as Rollcall from '../../src/index.ts'
 import type * as SocketIo from '../../src/pubsub/socket-io/index.ts'
-import { addSite, idsOf, NEVER_MS, seat, type Ack } from '../pubsub/socket-io/sockets/sites.ts'
+import { addSite, APP, idsOf, NEVER_MS, seat, type Ack } from '../pubsub/socket-io/sockets/sites.ts'
+import { parser } from '../pubsub/socket-io/v8-parser.ts'
 import { CLUSTER } from '../support/cluster-name.ts'
 import { testWithRelease } from './release.ts'
 
-/** A released server with its default name, and a present one. Each has one client. */
+/** A released server and a present one. Each has one client. */
 async function startBoth(project: string) {
   const require = createRequire(`${project}/`)
   const tracker = await (require('rollcall') as typeof Rollcall).createTracker({ cluster: CLUSTER })
   onTestFinished(() => tracker.close())
-  const adapter = (require('rollcall/socket.io') as typeof SocketIo).createAdapter(tracker, {} as never)
+  const adapter = (require('rollcall/socket.io') as typeof SocketIo).createAdapter(tracker, APP)
   const http = createServer()
   const io = new Server(http, { adapter })
   onTestFinished(() => io.close())
   await once(http.listen(0, '127.0.0.1'), 'listening')
   await adapter.pubsub.whenReady()
-  const old = { tracker, io, url: `http://127.0.0.1:${(http.address() as AddressInfo).port}` }
-  return [await seat(old), await seat(await addSite(old, { name: 'socket.io' }))] as const
+  const old = {
+    tracker,
+    io,
+    parser: undefined,
+    url: `http://127.0.0.1:${(http.address() as AddressInfo).port}`,
+  }
+  return [await seat(old), await seat(await addSite(old, APP))] as const
 }
 
 testWithRelease(
@@ -62,6 +68,25 @@ testWithRelease(
     expect(present.warnings).toEqual([])
   },
 )
+
+testWithRelease('a released adapter ignores a packet in the encoding of a parser', async (project) => {
+  const [old] = await startBoth(project)
+  const custom = await seat(await addSite(old, { parser }))
+  const after = new Promise((resolve) => old.io.on('after', resolve))
+  custom.io.emit('line', 1n)
+  custom.io.serverSideEmit('after')
+  await after
+  old.io.emit('last', 1)
+  await expect
+    .poll(() => [old.log, custom.log])
+    .toEqual([
+      [['last', 1]],
+      [
+        ['line', 1n],
+        ['last', 1],
+      ],
+    ])
+})
 
 testWithRelease(
   'a released adapter stops waiting for a present one that closes Socket.IO',

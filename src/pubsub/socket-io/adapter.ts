@@ -8,9 +8,10 @@ import {
   type ClusterResponse,
   type Room,
 } from 'socket.io-adapter'
-import { RollcallError } from '../../base/errors.ts'
+import { RollcallError, toError } from '../../base/errors.ts'
 import { argumentError } from '../../base/validation.ts'
-import { Answers } from './answers.ts'
+import { Answers, type ClientRequest } from './answers.ts'
+import { Parser, type Chunks } from './parser.ts'
 import { readServerOptions } from './server-options.ts'
 import type { Message, Receiver, Servers } from './servers.ts'
 
@@ -31,6 +32,9 @@ interface Packet {
 }
 
 type Broadcast = Extract<ClusterMessage, { type: MessageType.BROADCAST }>
+
+/** A broadcast whose packet is the chunks of a custom parser. It has a type of its own, which an adapter of 0.13.0 ignores. */
+const ENCODED_BROADCAST: number = 100
 
 if (typeof ClusterAdapter !== 'function' || typeof MessageType !== 'object') {
   const cure = 'Version 2.5.4 or later is needed: npm update socket.io socket.io-adapter'
@@ -61,6 +65,8 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
   readonly #servers: Servers
   readonly #answers: Answers
   readonly #asksForRecovery: boolean
+  /** Undefined with the default parser. */
+  readonly #parser: Parser | undefined
   /** Takes the place of the next `broadcastWithAck`. See `#askClients`. */
   #relayNext: ((packet: Packet, reportCount: (clients: number) => void) => void) | undefined
 
@@ -70,18 +76,20 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
     this.#name = namespace.name
     this.#servers = servers
     this.#answers = new Answers(servers)
-    this.#asksForRecovery = readServerOptions(this.server).asksForRecovery
+    const { asksForRecovery, parser } = readServerOptions(this.server)
+    this.#asksForRecovery = asksForRecovery
+    this.#parser = parser && new Parser(parser, this.#name)
     if ((servers.namespaces.get(this.#name) ?? this).server !== this.server) {
       const rule =
         'another Socket.IO server of this node has it. Close that one, or give this adapter another name'
       throw argumentError('The namespace', this.#name, rule)
     }
-    servers.namespaces.set(this.#name, this)
+    servers.add(this.#name, this)
     if (this.#asksForRecovery) servers.warnOfRecovery()
   }
 
   override close(): void {
-    if (this.#servers.namespaces.get(this.#name) === this) this.#servers.namespaces.delete(this.#name)
+    if (this.#servers.namespaces.get(this.#name) === this) this.#servers.remove(this.#name)
     this.endAnswers()
   }
 
@@ -99,10 +107,8 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
   }
 
   receive(message: ClusterMessage): void {
-    if (message.type === MessageType.BROADCAST) {
-      const { packet, opts, requestId } = message.data
-      if (requestId === undefined) here.broadcast.call(this, packet, optionsOf(opts))
-      else this.#askClients(message, requestId)
+    if (message.type === MessageType.BROADCAST || (message as Message).type === ENCODED_BROADCAST) {
+      this.#receiveBroadcast(message as Broadcast)
       return
     }
     if (message.type === MessageType.SERVER_SIDE_EMIT && message.data.requestId !== undefined)
@@ -111,15 +117,14 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
   }
 
   override serverCount(): Promise<number> {
-    return Promise.resolve(this.#servers.others.length + 1)
+    return Promise.resolve(this.#servers.count)
   }
 
   override broadcast(packet: Packet, options: BroadcastOptions): Promise<void> {
     // With recovery, `socket.emit` comes here too. Only then has a packet an id, which means nothing on other servers.
     const isLocal = options.flags?.local === true || packet.id !== undefined
     try {
-      if (!isLocal)
-        this.#servers.tell(this.#messageOf(MessageType.BROADCAST, options, { packet }), options.rooms)
+      if (!isLocal) this.#servers.tell(this.#broadcastOf(packet, options), options.rooms)
     } catch (error) {
       // `socket.emit` has no limit.
       const isTooLarge = (error as RollcallError).code === 'ROLLCALL_LIMIT_EXCEEDED'
@@ -164,15 +169,21 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
       relay(packet, reportCount)
       return
     }
-    const others = this.#servers.others.length
+    const servers = this.#servers.count
     let clients = 0
-    const answered = this.#ask(MessageType.BROADCAST, options, { packet }, (value) => {
-      clients++
-      ack(value)
-    })
+    const answered = this.#ask(
+      options,
+      () => this.#broadcastOf(packet, options),
+      (value) => {
+        const values = this.#parser === undefined ? [value] : this.#decode(value as Chunks)?.data
+        if (values === undefined) return
+        clients++
+        ack(values[0])
+      },
+    )
     const report = (): void => {
       reportCount(clients)
-      for (let server = 0; server < others; server++) reportCount(0)
+      for (let server = 1; server < servers; server++) reportCount(0)
     }
     // Socket.IO has a timer of its own, which reports the failure.
     answered.then(report, () => undefined)
@@ -183,7 +194,11 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
     const remote: unknown[] = []
     const [local] = await Promise.all([
       here.fetchSockets.call(this, options) as Promise<unknown[]>,
-      this.#ask(MessageType.FETCH_SOCKETS, options, {}, (socket) => remote.push(socket)),
+      this.#ask(
+        options,
+        () => this.#messageOf(MessageType.FETCH_SOCKETS, options, {}),
+        (socket) => remote.push(socket),
+      ),
     ])
     return [...local, ...remote]
   }
@@ -215,23 +230,52 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
       await this.#answers.sockets(node, data.requestId, data.sockets as { id: string }[])
   }
 
+  #receiveBroadcast(message: Broadcast): void {
+    const { uid: node, data } = message
+    const options = optionsOf(data.opts)
+    const isEncoded = (message as Message).type === ENCODED_BROADCAST
+    const read = (): Packet | undefined =>
+      isEncoded ? this.#decode(data.packet as Chunks) : (data.packet as Packet)
+    const packet = this.hasSocketsIn(options.rooms) ? read() : undefined
+    if (data.requestId === undefined) {
+      if (packet !== undefined) here.broadcast.call(this, packet, options)
+    } else if (packet === undefined) this.#servers.answer(node, data.requestId, { count: 0 })
+    else
+      this.#askClients(
+        { node, id: data.requestId, parser: isEncoded ? this.#parser : undefined },
+        packet,
+        options,
+      )
+  }
+
+  /** Logs a failure. */
+  #decode(chunks: Chunks): Packet | undefined {
+    let why = 'this server has none'
+    try {
+      if (this.#parser !== undefined) return this.#parser.decode(chunks)
+    } catch (error) {
+      why = toError(error).message
+    }
+    const cure = `Give all servers of one name the same option parser of Socket.IO (${why})`
+    this.#servers.warn('parser', `a packet of another server cannot be read, and is dropped. ${cure}`)
+    return undefined
+  }
+
   /**
    * Only the timer of an `emit` of Socket.IO frees the callbacks of clients that do not answer. So the request of another server
    * becomes a local `emit`, which calls `broadcastWithAck` at once. It waits for one count from each server, and for nothing else.
    */
-  #askClients({ uid: node, data }: Broadcast, requestId: string): void {
-    const options = optionsOf(data.opts)
-    if (!this.hasSocketsIn(options.rooms)) return void this.#servers.answer(node, requestId, { count: 0 })
+  #askClients(request: ClientRequest, { data }: Packet, options: BroadcastOptions): void {
     this.#relayNext = (packet, reportCount) => {
-      const servers = this.#servers.others.length + 1
-      const { count, ack } = this.#answers.relay(node, requestId, () => {
+      const servers = this.#servers.count
+      const { count, ack } = this.#answers.relay(request, () => {
         for (let server = 0; server < servers; server++) reportCount(0)
       })
       here.broadcastWithAck.call(this, packet, options, count, ack)
     }
     try {
       const operator = (this.nsp as LocalBroadcasts).local.timeout(options.flags?.timeout)
-      operator.emit(...(data.packet as Packet).data, () => this.#answers.forget(node, requestId))
+      operator.emit(...data, () => this.#answers.forget(request.node, request.id))
     } finally {
       this.#relayNext = undefined
     }
@@ -242,11 +286,12 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
     return this.#asksForRecovery && rooms.size === 1 && rooms.isSubsetOf(this.sids)
   }
 
-  #messageOf(
-    type: MessageType,
-    { rooms, except = new Set(), flags }: BroadcastOptions,
-    data: object,
-  ): Message {
+  #broadcastOf(packet: Packet, options: BroadcastOptions): Message {
+    if (this.#parser === undefined) return this.#messageOf(MessageType.BROADCAST, options, { packet })
+    return this.#messageOf(ENCODED_BROADCAST, options, { packet: this.#parser.encodeEvent(packet.data) })
+  }
+
+  #messageOf(type: number, { rooms, except = new Set(), flags }: BroadcastOptions, data: object): Message {
     return {
       nsp: this.#name,
       type,
@@ -258,13 +303,7 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
     if (!options.flags?.local) this.#servers.tell(this.#messageOf(type, options, data))
   }
 
-  #ask(
-    type: MessageType,
-    options: BroadcastOptions,
-    data: object,
-    take: (value: unknown) => void,
-  ): Promise<void> {
-    if (options.flags?.local) return DONE
-    return this.#servers.ask(this.#messageOf(type, options, data), take, options.flags?.timeout)
+  #ask({ flags }: BroadcastOptions, messageOf: () => Message, take: (value: unknown) => void): Promise<void> {
+    return flags?.local ? DONE : this.#servers.ask(messageOf(), take, flags?.timeout)
   }
 }

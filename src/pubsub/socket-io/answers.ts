@@ -1,9 +1,18 @@
 import { toError } from '../../base/errors.ts'
 import { clearTimeout, setTimeout } from '../../base/timers.ts'
+import type { Parser } from './parser.ts'
 import { TIMEOUT_MS, type Servers } from './servers.ts'
 
 /** A long list of sockets waits for the server that has asked after so many bytes, so that it does not fill the queue. */
 const FLUSH_BYTES = 1024 * 1024
+
+/** A request of another server to the clients of this one. */
+export interface ClientRequest {
+  readonly node: string
+  readonly id: string
+  /** Set if the request came in its encoding. */
+  readonly parser: Parser | undefined
+}
 
 /** The answer to one request to the clients of this server, while it is sent. */
 export interface Relay {
@@ -37,7 +46,7 @@ export class Answers {
   }
 
   /** @param free - is called after the last acknowledgement, or when the request is forgotten */
-  relay(node: string, id: string, free: () => void): Relay {
+  relay({ node, id, parser }: ClientRequest, free: () => void): Relay {
     const servers = this.#servers
     let left = 0
     this.#open.set(keyOf(node, id), { node, id, free })
@@ -48,7 +57,7 @@ export class Answers {
       },
       ack: (value) => {
         try {
-          servers.answer(node, id, { value })
+          servers.answer(node, id, { value: parser?.encodeAck(value) ?? value })
         } catch (error) {
           // Socket.IO gives an adapter no way to fail this request. It times out, with the other acknowledgements.
           servers.warn(

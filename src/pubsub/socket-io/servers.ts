@@ -80,6 +80,22 @@ export class Servers {
     return this.pubsub.closed ? [] : this.pubsub.members
   }
 
+  /** This server, and the others that have not closed Socket.IO. */
+  get count(): number {
+    return 1 + (this.pubsub.closed ? 0 : this.pubsub.activeMembers.length)
+  }
+
+  add(name: string, namespace: Receiver): void {
+    this.namespaces.set(name, namespace)
+    this.pubsub.setIdle(false)
+  }
+
+  /** Socket.IO closes all its namespaces when it closes. The node may run on, and still sends and asks. */
+  remove(name: string): void {
+    this.namespaces.delete(name)
+    this.pubsub.setIdle(this.namespaces.size === 0)
+  }
+
   /**
    * Throws if the message is too large, or cannot be encoded.
    *

@@ -5,6 +5,7 @@ import { createAdapter } from '../../../src/pubsub/socket-io/index.ts'
 import { cluster, simulate } from '../../../src/testing/index.ts'
 import { effort } from '../../support/effort.ts'
 import { heapGrowth } from '../../support/heap-used.ts'
+import { parser } from './v8-parser.ts'
 
 const BATCH = 1_000
 const BATCHES = effort(100, 10)
@@ -50,4 +51,28 @@ test('nothing stays of requests that have succeeded, failed or timed out, or of 
     }
     await work()
     expect(await heapGrowth(LIMIT, work)).toBeLessThan(LIMIT)
+  }))
+
+test('nothing stays of packets in the encoding of a parser, whether they can be read or not', () =>
+  simulate({ seed: 1, record: [] }, async (net) => {
+    const nodes = await cluster(3, { net, logger: false })
+    const [sender, ...others] = nodes.map(
+      ({ tracker }, at) =>
+        new Server({ adapter: createAdapter(tracker, { name: 'app' }), ...(at < 2 && { parser }) }),
+    )
+    for (const io of others) await io.of('/').adapter.addAll('socket', new Set(['socket']))
+    await net.run(5_000)
+    let count = 0
+    async function work() {
+      for (let batch = 0; batch < BATCHES; batch++) {
+        for (const end = count + BATCH; count < end; count++) {
+          sender!.emit('line', new Date(count))
+          expect(() => sender!.emit('line', Symbol('no'))).toThrow('parser')
+        }
+        await net.run(1_000)
+      }
+    }
+    await work()
+    expect(await heapGrowth(LIMIT, work)).toBeLessThan(LIMIT)
+    for (const { tracker } of nodes) expect(tracker.diagnostics().pubsub.received).toBe(count)
   }))

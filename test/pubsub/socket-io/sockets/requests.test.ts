@@ -1,8 +1,9 @@
-import type { Socket } from 'socket.io'
+import type { Server, Socket } from 'socket.io'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Fleet } from '../../../processes/fleet.ts'
 import { CLUSTER } from '../../../support/cluster-name.ts'
 import type { ChildCommands } from './child.ts'
+import { startSite } from './site.ts'
 import { addSite, NEVER_MS, seat, startThree, type Ack } from './sites.ts'
 
 const callbacksOf = (socket: Socket) => (Reflect.get(socket, 'acks') as Map<number, unknown>).size
@@ -144,4 +145,21 @@ test('a long list of sockets does not wait for a third server that is behind', a
   await fleet.spawn().ask('open', CLUSTER, a.tracker.addresses)
   for (let count = 0; count < 30_000; count++) b.io.serverSideEmit('work')
   expect(await a.io.timeout(15_000).fetchSockets()).toHaveLength(3)
+})
+
+test('serverCount leaves out a server that has closed Socket.IO, until a new one runs on its node', async () => {
+  const { all, io } = await startThree()
+  const [a, b, c] = all
+  const countOf = (server: Server) => server.of('/').adapter.serverCount()
+  c.io.of('/other')
+  await c.io.close()
+  await expect.poll(() => countOf(io)).toBe(2)
+  expect(await countOf((await addSite(a)).io)).toBe(3)
+  for (const { client } of [a, b]) client.on('ask', (ack: Ack) => ack(1))
+  for (const server of [io, c.io]) expect(await server.timeout(NEVER_MS).emitWithAck('ask')).toEqual([1, 1])
+
+  const next = await startSite(c.tracker)
+  await expect.poll(() => countOf(io)).toBe(4)
+  await next.io.close()
+  await expect.poll(() => countOf(io)).toBe(3)
 })

@@ -13,5 +13,10 @@ export async function startSite(tracker: Tracker, options: Partial<AdapterOption
   const io = new Server(http, { ...ofServer, adapter })
   await adapter.pubsub.whenReady()
   await once(http.listen(0, '127.0.0.1'), 'listening')
-  return { tracker, io, url: `http://127.0.0.1:${(http.address() as AddressInfo).port}` }
+  return {
+    tracker,
+    io,
+    parser: ofServer.parser as unknown,
+    url: `http://127.0.0.1:${(http.address() as AddressInfo).port}`,
+  }
 }

@@ -26,11 +26,12 @@ export async function addSite(seed?: Site, options?: Parameters<typeof startSite
 }
 
 /** `log` has the events that the client has got, with their arguments. */
-export async function visit(url: string, namespace = '') {
+export async function visit(url: string, namespace = '', parser?: unknown) {
   const client = connect(`${url}${namespace}`, {
     transports: ['websocket'],
     forceNew: true,
     reconnection: false,
+    parser,
   })
   onTestFinished(() => void client.close())
   const log: unknown[][] = []
@@ -40,7 +41,7 @@ export async function visit(url: string, namespace = '') {
 }
 
 export async function seat<Given extends Site>(site: Given, namespace = '') {
-  const { client, log } = await visit(site.url, namespace)
+  const { client, log } = await visit(site.url, namespace, site.parser)
   return { ...site, client, log, socket: site.io.of(namespace).sockets.get(client.id!)! }
 }
 

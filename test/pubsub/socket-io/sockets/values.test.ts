@@ -96,12 +96,8 @@ test('a server with nobody in the room does not parse the event', async () => {
   expect(parse.mock.calls.filter(([text]) => text.includes('unheard'))).toEqual([])
 })
 
-test('a server with the option parser is refused at the start', async () => {
+test('a server that does not show its options is refused at the start', async () => {
   const adapter = createAdapter(await startNode(), APP)
-  const parser = { Encoder: Object, Decoder: Object }
-  const error = coded('ROLLCALL_INVALID_OPTION', 'option parser')
-  expect(() => new Server({ adapter, parser })).toThrow(error)
-  expect(() => new Server({ parser }).adapter(adapter)).toThrow(error)
   expect(() => adapter({ name: '/', server: {} })).toThrow(coded('ROLLCALL_PACKAGE_MISMATCH', '4.6'))
   expect(await new Server({ adapter, parser: undefined }).fetchSockets()).toEqual([])
 })
