@@ -5,7 +5,7 @@ import { createRegistry } from 'rollcall'
 import { createPubSub } from 'rollcall/pubsub'
 
 const registry = await createRegistry(JSON.parse(process.argv[2]))
-const pubsub = createPubSub(registry)
+const pubsub = createPubSub(registry, JSON.parse(process.argv[3] ?? '{}'))
 const print = (line) => process.stdout.write(`${JSON.stringify(line)}\n`)
 const faults = []
 /** By the name of a sender: its first and last number. */
@@ -32,8 +32,7 @@ const timer = setInterval(() => {
 }, 5)
 await once(process.stdin.resume(), 'end')
 clearInterval(timer)
-// The release lacks that method.
-const members = Reflect.has(registry, 'pubsubs') ? (await registry.pubsubs('default'))[0].members : []
+const [{ members }] = await registry.pubsubs('default')
 const { sockets, streams } = members.find(({ node }) => node === registry.tracker.id) ?? {}
 await registry.close()
 print({ sent, seen, faults, sockets, streams })

@@ -16,11 +16,11 @@ interface Line {
   readonly faults?: string[]
 }
 
-async function startMember(project: string, name: string, seeds: readonly string[]) {
+async function startMember(project: string, name: string, seeds: readonly string[], ofPubSub: object) {
   const script = join(project, `member-${name}.mjs`)
   await copyFile(new URL('member.mjs', import.meta.url), script)
   const options = { cluster: CLUSTER, secret: 'a secret that both versions share', name, join: seeds }
-  const child = spawn(process.execPath, [script, JSON.stringify(options)], {
+  const child = spawn(process.execPath, [script, JSON.stringify(options), JSON.stringify(ofPubSub)], {
     stdio: ['pipe', 'pipe', 'inherit'],
   })
   onTestFinished(() => void child.kill('SIGKILL'))
@@ -39,8 +39,8 @@ async function startMember(project: string, name: string, seeds: readonly string
 
 testWithRelease('a rolling upgrade under load loses no message, and ends on sockets', async (released) => {
   const running: Awaited<ReturnType<typeof startMember>>[] = []
-  const start = async (project: string, name: string) => {
-    const member = await startMember(project, name, running.at(-1)?.addresses ?? [])
+  const start = async (project: string, name: string, ofPubSub = {}) => {
+    const member = await startMember(project, name, running.at(-1)?.addresses ?? [], ofPubSub)
     await Promise.all(running.flatMap((other) => [other.hears(name), member.hears(other.name)]))
     running.push(member)
   }
@@ -52,7 +52,7 @@ testWithRelease('a rolling upgrade under load loses no message, and ends on sock
   }
   for (const number of [1, 2, 3]) {
     await stopOldest()
-    await start(await projectWithPackage(), `new-${number}`)
+    await start(await projectWithPackage(), `new-${number}`, { subscribedOnly: number !== 2 })
   }
   while (running.length > 0) await stopOldest()
 

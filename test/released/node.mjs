@@ -30,6 +30,7 @@ const commands = {
   release: (id) => void registry.levers.release(id),
   examine: async () => (await registry.examine()).unanswered,
   joinPubSub: async (name) => void (await import('rollcall/pubsub')).createPubSub(registry, { name }),
+  members: async () => (await registry.pubsubs())[0].members.map(({ nodeName }) => nodeName),
   close: () => registry.close(),
 }
 

@@ -10,7 +10,7 @@ import { testWithRelease } from './release.ts'
 const secret = 'a secret that both versions share'
 
 testWithRelease(
-  'a released member is listed with unknown figures, and reads a view with figures',
+  'a released member is listed with its figures, and lists a member with subscribedOnly',
   async (released) => {
     const old = await startNode(released, { secret, name: 'old' })
     await old.ask('joinPubSub', 'chat')
@@ -22,20 +22,21 @@ testWithRelease(
       logger: false,
     })
     onTestFinished(() => registry.close())
-    await createPubSub(registry, { name: 'chat' }).whenReady()
+    await createPubSub(registry, { name: 'chat', subscribedOnly: true }).whenReady()
     reportLoss(registry, { node: old.id })
     await waitFor(async () =>
       expect(await registry.pubsubs()).toMatchObject([
         {
           name: 'chat',
-          complete: false,
+          complete: true,
           members: [
-            { nodeName: 'new', unknown: null, lost: 0 },
-            { nodeName: 'old', unknown: 'it runs rollcall 0.12.0', lost: null },
+            { nodeName: 'new', unknown: null, lost: 0, subscribedOnly: true },
+            { nodeName: 'old', unknown: null, lost: 0, subscribedOnly: false },
           ],
         },
       ]),
     )
+    expect(await old.ask('members')).toEqual(['new', 'old'])
     expect(await old.ask('examine')).toEqual([])
     expect(String(await old.ask('events'))).not.toContain('ROLLCALL_')
   },

@@ -24,7 +24,7 @@ testWithRelease(
       for (const key of ['1', '2', '3']) registry.tracker.track(monitor, 'room', key, {})
       expect(() => registry.tracker.track(monitor, 'room', '4', {})).toThrow('maxEntriesPerNode')
       const pubsubs = Array.from({ length: 32 }, (_, number) =>
-        createPubSub(registry, { name: `${number}`.padEnd(64, '.') }),
+        createPubSub(registry, { name: `${number}`.padEnd(64, '.'), subscribedOnly: true }),
       )
       const seen: unknown[] = []
       for (const pubsub of pubsubs)

@@ -12,6 +12,7 @@ import { lacksHistory, LAST_RELEASE, releasedProject } from './project.ts'
 // - `promises.extra.test.ts`: the promises of the protocol hold in a simulated cluster of both versions.
 // - `holds.extra.test.ts`: the promises of `hold` are kept in such a cluster.
 // - `secret-file.extra.test.ts`: released and present agents with the same secret file form one cluster, and rotate its secret.
+// - `messages.extra.test.ts`, `hints.extra.test.ts`: a rolling upgrade loses no message, with and without `subscribedOnly`.
 // - `socket-io.extra.test.ts`: released and present adapters of Socket.IO share their events and requests.
 // - `other-copy.extra.test.ts`: a registry of another version is refused.
 
