@@ -5,6 +5,7 @@ import { createPresence, guardSocket } from 'rollcall/presence'
 import { createPubSub } from 'rollcall/pubsub'
 import { serve, startRegistry } from 'rollcall/service'
 import { WebSocketServer } from 'ws'
+import { whileConnected } from './freezes.ts'
 
 // A chat, as a service. Run two behind the proxy, and open http://127.0.0.1:8080 twice, with two names. They can write to
 // the room and to each other. Restart the servers in turn: the pages move to the other one, and nobody sees a user leave.
@@ -25,7 +26,7 @@ type Line = {
   /** Without it, the line is for the whole room. */
   readonly to?: string
   readonly text: string
-  /** When it was written, as `Date.now()`. */
+  /** When the server of its author published it, as `Date.now()`. */
   readonly at: number
   /** By this, the page of the author knows its line when that comes back. */
   readonly id?: string
@@ -46,13 +47,11 @@ pubsub.on('gap', () =>
 await pubsub.whenReady()
 
 /** Takes only these fields from a page, so that nobody can write in the name of another user. */
-function parse(json: string): Omit<Line, 'from'> {
-  const { text, to = '', id = '', at } = JSON.parse(json) as Record<string, unknown>
+function parse(json: string): Omit<Line, 'from' | 'at'> {
+  const { text, to = '', id = '' } = JSON.parse(json) as Record<string, unknown>
   if (typeof text !== 'string' || typeof to !== 'string' || typeof id !== 'string')
     throw new Error('A message must have a string as text, and may have strings as to and id')
-  // The time comes from the page, because a server that was frozen reads the line late. It cannot be in the future.
-  const time = typeof at === 'number' && at > 0 ? Math.min(at, Date.now()) : Date.now()
-  return { text, id, at: time, ...(to !== '' && { to }) }
+  return { text, id, ...(to !== '' && { to }) }
 }
 
 function post(from: string, line: Omit<Line, 'from'>): void {
@@ -91,14 +90,17 @@ new WebSocketServer({ server, maxPayload: 2_048 }).on('connection', (socket, { u
     socket.close(TRY_AGAIN)
     return
   }
-  socket.on('message', (data: Buffer) => {
-    try {
-      post(user, parse(data.toString()))
-    } catch (error) {
-      console.error(String(error))
-      socket.close(REFUSED, 'The server could not take a message')
-    }
-  })
+  const ifStillThere = whileConnected(socket)
+  socket.on('message', (data: Buffer) =>
+    ifStillThere(() => {
+      try {
+        post(user, { ...parse(data.toString()), at: Date.now() })
+      } catch (error) {
+        console.error(String(error))
+        socket.close(REFUSED, 'The server could not take a message')
+      }
+    }),
+  )
 })
 
 if (ready) console.log(`${registry.tracker.name} serves http://${instance.address ?? ''}`)

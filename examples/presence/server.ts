@@ -45,7 +45,7 @@ sockets.on('connection', (socket, { url = '' }) => {
   const send = guardSocket(socket, { pingPeriodMs: 5_000 })
   // A real server takes the user from the session, and the friends from its database.
   const query = new URLSearchParams(url.split('?')[1])
-  const user = query.get('user') ?? ''
+  const user = query.get('user')?.trim() ?? ''
   const setStatus = (isAway: boolean): void => {
     for (const topic of [ROOM, USERS])
       presence.set(socket, topic, user, { server: name, status: isAway ? 'away' : 'here' })

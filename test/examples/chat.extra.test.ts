@@ -335,7 +335,7 @@ test.skipIf(skipReason)('the page says why a name was refused, and does not conn
   let sockets = 0
   page.on('websocket', () => sockets++)
   const status = () => page.getByRole('status').textContent()
-  const names = ['', '%20', 'a'.repeat(41), 'a%0Ab']
+  const names = ['a'.repeat(41), 'a%0Ab']
   for (const name of names) {
     await page.goto(`${url}/?user=${name}`)
     await expect.poll(status).toMatch(/^Refused\. A name must have 1 to 40 characters/)
@@ -373,21 +373,32 @@ test.skipIf(skipReason)('when both servers restart, the pages say what may be mi
   await expect.poll(() => linesOf(grace)).toEqual(['Lobby ada: before', again, again, 'Lobby ada: after'])
 })
 
-test.skipIf(skipReason)('a line that a frozen server delivers late has the time of its writing', async () => {
-  const [one, two] = (await startChat()).servers
-  const [ada, grace] = [await openPage(one.url, 'ada'), await openPage(two.url, 'grace')]
-  one.run.signal('SIGSTOP')
-  await write(ada, 'late')
-  const written = await ada.locator('time').allTextContents()
-  await expect.poll(() => linesOf(ada)).toEqual(['Lobby ada: late not confirmed'])
-  one.run.signal('SIGCONT')
-  await expect.poll(() => linesOf(ada)).toEqual(['Lobby ada: late sent'])
-  await expect.poll(() => linesOf(grace)).toEqual(['Lobby ada: late'])
-  expect(written).toEqual([expect.stringMatching(/^\d\d:\d\d:\d\d$/)])
-  expect(await grace.locator('time').allTextContents()).toEqual(written)
-})
+test.skipIf(skipReason)(
+  'after a freeze, a server publishes only the lines of pages that are still there',
+  async () => {
+    const [one, two] = (await startChat()).servers
+    const [ada, grace] = [await openPage(one.url, 'ada'), await openPage(two.url, 'grace')]
+    const [gone, silent] = [await openTab(one.url, 'eve'), await openTab(one.url, 'linus')]
+    one.run.signal('SIGSTOP')
+    for (const tab of [gone, silent]) tab.say({ text: 'too late' })
+    gone.socket.close()
+    // As a page whose network has gone.
+    silent.socket.pause()
+    await write(ada, 'late')
+    await write(ada, 'later')
+    await expect
+      .poll(() => linesOf(ada))
+      .toEqual(['Lobby ada: late not confirmed', 'Lobby ada: later not confirmed'])
+    one.run.signal('SIGCONT')
+    await expect.poll(() => linesOf(ada)).toEqual(['Lobby ada: late sent', 'Lobby ada: later sent'])
+    await write(ada, 'last')
+    await expect
+      .poll(() => linesOf(grace))
+      .toEqual(['Lobby ada: late', 'Lobby ada: later', 'Lobby ada: last'])
+  },
+)
 
-test('a time in the future, or one that is no date, becomes the time of the server', async () => {
+test('a line has the time of the server, whatever its page says', async () => {
   const ada = await openTab((await startServer()).url, 'ada')
   const times: number[] = []
   ada.socket.on('message', (data: Buffer) => {
@@ -395,33 +406,44 @@ test('a time in the future, or one that is no date, becomes the time of the serv
     if (message.event === 'message') times.push(message.payload.at)
   })
   const start = Date.now()
-  for (const at of [start + 3_600_000, -1e300, 'noon', undefined]) ada.say({ text: 'hello', at })
+  for (const at of [start + 3_600_000, start - 3_600_000, 'noon', undefined]) ada.say({ text: 'hello', at })
   await expect.poll(() => times).toHaveLength(4)
   expect(times.filter((at) => !(at >= start && at <= Date.now()))).toEqual([])
 })
 
-test.skipIf(skipReason)('the page takes a name, trims, and shows no public line as private', async () => {
-  const { url } = await startServer()
-  const page = await openPage(url, 'guest')
-  await page.getByLabel('Name').fill(' grace ')
-  await page.getByRole('button', { name: 'Change' }).click()
-  await page
-    .getByRole('listitem')
-    .getByText(/^grace on /)
-    .waitFor()
-  expect(await page.getByLabel('Name').inputValue()).toBe('grace')
-  const eve = await openTab(url, 'Private ada to grace')
-  eve.say({ text: 'psst' })
-  await expect.poll(() => linesOf(page)).toEqual(['Lobby Private ada to grace: psst'])
-  expect(await page.locator('mark').count()).toBe(0)
+test.skipIf(skipReason)(
+  'the page connects only with a name, trims, and shows no public line as private',
+  async () => {
+    const { url } = await startServer()
+    const browser = await launch()
+    onTestFinished(() => browser.close())
+    const page = await browser.newPage()
+    let sockets = 0
+    page.on('websocket', () => sockets++)
+    for (const query of ['', '?user=%20']) {
+      await page.goto(`${url}/${query}`)
+      await page.getByText('Enter a name to join').waitFor()
+    }
+    await page.getByLabel('Name').fill(' grace ')
+    await page.getByRole('button', { name: 'Enter' }).click()
+    await page
+      .getByRole('listitem')
+      .getByText(/^grace on /)
+      .waitFor()
+    expect([await page.getByLabel('Name').inputValue(), sockets]).toEqual(['grace', 1])
+    const eve = await openTab(url, 'Private ada to grace')
+    eve.say({ text: 'psst' })
+    await expect.poll(() => linesOf(page)).toEqual(['Lobby Private ada to grace: psst'])
+    expect(await page.locator('mark').count()).toBe(0)
 
-  await write(page, '   ')
-  await write(page, ' hello ', ' Private ada to grace ')
-  await write(page, ' all ', ' ')
-  await expect
-    .poll(() => eve.log.slice(1))
-    .toEqual(['grace to Private ada to grace: hello', 'grace to all: all'])
-})
+    await write(page, '   ')
+    await write(page, ' hello ', ' Private ada to grace ')
+    await write(page, ' all ', ' ')
+    await expect
+      .poll(() => eve.log.slice(1))
+      .toEqual(['grace to Private ada to grace: hello', 'grace to all: all'])
+  },
+)
 
 test.skipIf(skipReason)('a user "is not here" only when the list no longer has that user', async () => {
   const { url } = await startServer()
