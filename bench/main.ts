@@ -17,6 +17,7 @@ import { record } from './record/record.ts'
  *   get it. For Phoenix.Tracker they need Elixir, and in `ROLLCALL_PHOENIX_EBIN` a folder with the compiled modules of
  *   `phoenix_pubsub`.
  * - `messages` compares with Redis and NATS, and `holds` with Redis, from the Debian packages `redis-server` and `nats-server`.
+ *   Redis with TLS also needs `openssl`.
  */
 const BENCHES = [
   'memory',

@@ -22,10 +22,16 @@ async function wakeUpsOf(pid: number): Promise<number> {
   )
 }
 
+/** The bytes that a process has read since its start, from sockets and all else. */
+async function readBytesOf(pid: number): Promise<number> {
+  return Number(/^rchar: (\d+)$/m.exec(await readFile(`/proc/${pid}/io`, 'utf8'))?.[1])
+}
+
 const totalOf =
   (read: (pid: number) => Promise<number>) =>
   async (processes: readonly { readonly pid: number }[]): Promise<number> =>
     (await Promise.all(processes.map(({ pid }) => read(pid)))).reduce((sum, each) => sum + each, 0)
 
 export const totalCpuOf = totalOf(cpuSecondsOf)
+export const totalReadBytesOf = totalOf(readBytesOf)
 export const totalWakeUpsOf = totalOf(wakeUpsOf)

@@ -14,9 +14,12 @@ import { connectClient, serveSocketIo, serveWebSockets, type Door } from './sock
 export interface Settings {
   /** Of the broker. */
   readonly port?: number
+  /** The certificate of a broker with TLS. */
+  readonly ca?: string
   /** The folder in which rollcall is installed. */
   readonly project?: string
   readonly secret?: string | undefined
+  readonly subscribedOnly?: boolean
   readonly join?: readonly string[]
   /** Those to which this server subscribes. */
   readonly topics: readonly string[]
@@ -42,9 +45,14 @@ async function startTracker(settings: Settings): Promise<Rollcall.Tracker> {
   return createTracker({ join: seeds, ...(secret !== undefined && { secret }) })
 }
 
-async function connectRedis({ port = 0 }: Settings, enableAutoPipelining = false): Promise<Redis> {
+async function connectRedis({ port = 0, ca }: Settings, enableAutoPipelining = false): Promise<Redis> {
   const { Redis } = await import('ioredis')
-  return new Redis({ host: '127.0.0.1', port, enableAutoPipelining })
+  return new Redis({
+    host: '127.0.0.1',
+    port,
+    enableAutoPipelining,
+    ...(ca !== undefined && { tls: { ca } }),
+  })
 }
 
 /** Unless it has sockets of another process, it has one client, which runs in the same process. */
@@ -73,9 +81,9 @@ async function readerOf(
 export const BUSES = {
   async pubsub(settings: Settings, take: Take): Promise<Bus> {
     const { createPubSub } = (await importBuilt(settings, 'pubsub/index')) as typeof PubSub
-    const { topics, hasSockets } = settings
+    const { topics, hasSockets, subscribedOnly } = settings
     const tracker = await startTracker(settings)
-    const pubsub = createPubSub<Record<string, Message>>(tracker)
+    const pubsub = createPubSub<Record<string, Message>>(tracker, { subscribedOnly })
     const follow = (socket: WebSocket): void => {
       for (const topic of topics) pubsub.subscribe(topic, ({ json }) => socket.send(json), { until: socket })
     }
@@ -83,7 +91,7 @@ export const BUSES = {
     return {
       addresses: tracker.addresses,
       door: hasSockets ? await serveWebSockets(follow) : undefined,
-      publish: (topic, message) => pubsub.publish(topic, message),
+      publish: (topic, message) => void pubsub.publish(topic, message),
     }
   },
 

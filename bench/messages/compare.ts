@@ -1,5 +1,5 @@
 import { monotonicNow } from '../../test/processes/child-protocol.ts'
-import { totalCpuOf } from '../cluster/cpu.ts'
+import { totalCpuOf, totalReadBytesOf } from '../cluster/cpu.ts'
 import { quantile } from '../cluster/report.ts'
 import { formatTime } from '../markdown.ts'
 import { inTurns, medianOf } from '../runs.ts'
@@ -15,18 +15,23 @@ export interface Load {
   readonly name: string
   readonly bytes: number
   readonly perSecond?: number
+  /** Its second row has the bytes that a server reads, in place of the delay. */
+  readonly showsBytes?: boolean
 }
 
 interface Round {
   readonly perSecond: number
   readonly cpuMs: number
   readonly delayMs: number
+  /** For one server and second. */
+  readonly readBytes: number
 }
 
 async function round({ servers, senders, processes }: Cluster, load: Load, ms: number): Promise<Round> {
   const { bytes, perSecond } = load
   await Promise.all(servers.map((server) => server.ask('prepare', bytes, perSecond !== undefined)))
   const before = await totalCpuOf(processes)
+  const readBefore = await totalReadBytesOf(senders)
   const startAt = monotonicNow()
   const counts = await Promise.all(
     senders.map((server) =>
@@ -41,10 +46,11 @@ async function round({ servers, senders, processes }: Cluster, load: Load, ms: n
     perSecond: (1_000 * count) / (monotonicNow() - startAt),
     cpuMs: (1_000 * ((await totalCpuOf(processes)) - before)) / count,
     delayMs: perSecond === undefined ? 0 : quantile(delays.flat(), 0.99),
+    readBytes: (1_000 * ((await totalReadBytesOf(senders)) - readBefore)) / senders.length / ms,
   }
 }
 
-function rowsOf({ name, perSecond }: Load, results: readonly Round[][]): string[][] {
+function rowsOf({ name, perSecond, showsBytes = false }: Load, results: readonly Round[][]): string[][] {
   const cells = (field: keyof Round, format: (value: number) => string): string[] =>
     results.map((rounds) => format(medianOf(rounds, (each) => each[field])))
   if (perSecond === undefined)
@@ -53,7 +59,12 @@ function rowsOf({ name, perSecond }: Load, results: readonly Round[][]): string[
     ]
   return [
     [`${name}: CPU`, ...cells('cpuMs', formatTime)],
-    ['… delay', ...cells('delayMs', formatTime)],
+    showsBytes
+      ? [
+          '… received by a server, each second',
+          ...cells('readBytes', (value) => `${Math.round(value / 1_000)} kB`),
+        ]
+      : ['… delay', ...cells('delayMs', formatTime)],
   ]
 }
 

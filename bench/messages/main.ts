@@ -2,13 +2,13 @@ import { installed } from '../fleet/systems.ts'
 import { markdownTable } from '../markdown.ts'
 import { publish } from '../record/publish.ts'
 import { compare, type Load } from './compare.ts'
-import { nats, redis, rollcall, type Layout } from './systems.ts'
+import { nats, redis, redisWithTls, rollcall, type Layout, type System } from './systems.ts'
 
 /**
  * Measures messages between servers on loopback. A message that is lost, repeated, changed in length or out of order fails the
  * benchmark. `npm run bench -- messages 'pubsub 4'` runs one part, and `npm run bench -- messages socket.io` three.
  */
-const PUBSUB = [redis('redis'), nats, rollcall('pubsub')]
+const PUBSUB = [redis('redis'), redisWithTls, nats, rollcall('pubsub')]
 const SOCKET_IO = [redis('redisAdapter'), rollcall('adapter')]
 
 const SMALL: Load = { name: '200 bytes: messages a second', bytes: 200 }
@@ -29,14 +29,29 @@ const ROOM: Run = [{ servers: 1, sockets: 1_000 }, [{ name: 'a message to all', 
 
 type Run = readonly [Layout, readonly Load[]]
 
-const PARTS: Readonly<Record<string, { readonly title: string; readonly runs: readonly Run[] }>> = {
+interface Part {
+  readonly title: string
+  readonly runs: readonly Run[]
+  /** Default: all of its kind. */
+  readonly systems?: readonly System[]
+}
+
+const PARTS: Readonly<Record<string, Part>> = {
   'pubsub 4': { title: '4 servers', runs: [[{ servers: 4 }, [...FOUR, ...OTHER_SIZES]]] },
   'pubsub 12': {
     title: '12 servers',
     runs: [
       [{ servers: 12 }, TWELVE],
-      [{ servers: 12, sharesTopics: true }, [paced(100, 'one subscriber for each topic,')]],
+      [
+        { servers: 12, sharesTopics: true },
+        [{ ...SMALL, name: 'one subscriber for each topic: messages a second' }, paced(100)],
+      ],
     ],
+  },
+  'pubsub 24': {
+    title: '24 servers, one subscriber for each topic',
+    systems: [redis('redis'), rollcall('pubsub'), rollcall('pubsub', false)],
+    runs: [[{ servers: 24, sharesTopics: true }, [{ ...paced(20, 'at'), showsBytes: true }]]],
   },
   'pubsub room': { title: '1 server, 1,000 sockets', runs: [ROOM] },
   'socket.io 4': { title: '4 servers', runs: [[{ servers: 4 }, FOUR]] },
@@ -51,9 +66,9 @@ if (unknown.length > 0) {
   console.error(`unknown part: ${unknown.join(', ')}. Choose from: ${known.join(', ')}.`)
   process.exit(2)
 }
-for (const [name, { title, runs }] of Object.entries(PARTS)) {
+for (const [name, { title, runs, systems: chosen }] of Object.entries(PARTS)) {
   if (words.length > 0 && !words.some((word) => name.startsWith(word))) continue
-  const systems = installed(name.startsWith('pubsub') ? PUBSUB : SOCKET_IO)
+  const systems = installed(chosen ?? (name.startsWith('pubsub') ? PUBSUB : SOCKET_IO))
   const rows: string[][] = []
   for (const [layout, loads] of runs) rows.push(...(await compare(systems, layout, loads)))
   publish(`messages ${name}`, markdownTable([title, ...systems.map((system) => system.name)], rows))

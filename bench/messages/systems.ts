@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
 import { projectWithPackage } from '../../test/support/bundled.ts'
 import { Fleet, type Child } from '../../test/processes/fleet.ts'
-import { NATS, REDIS, type Broker } from '../broker.ts'
+import { certificateFolder, NATS, REDIS, REDIS_WITH_TLS, type Broker } from '../broker.ts'
 import type { BusName, Settings } from './buses.ts'
 import type { ServerCommands } from './server.ts'
 
@@ -52,12 +53,13 @@ async function startServers(
   return { senders, servers, processes: senders, end: () => fleet.end() }
 }
 
-const withBroker = (broker: Broker, bus: BusName): System => ({
+const withBroker = (broker: Broker, bus: BusName, hasTls = false): System => ({
   name: broker.name,
   missing: broker.missing,
   async open(layout) {
     const running = await broker.start()
-    const cluster = await startServers(bus, layout, { port: running.port })
+    const tls = hasTls && { ca: await readFile(`${await certificateFolder()}/cert.pem`, 'utf8') }
+    const cluster = await startServers(bus, layout, { port: running.port, ...tls })
     return {
       ...cluster,
       processes: [...cluster.senders, running],
@@ -70,14 +72,20 @@ const withBroker = (broker: Broker, bus: BusName): System => ({
 })
 
 export const redis = (bus: 'redis' | 'redisAdapter'): System => withBroker(REDIS, bus)
+export const redisWithTls = withBroker(REDIS_WITH_TLS, 'redis', true)
 export const nats = withBroker(NATS, 'nats')
 
-/** The built package, with a secret. */
-export const rollcall = (bus: 'pubsub' | 'adapter'): System => ({
-  name: 'rollcall',
+/**
+ * The built package, with a secret.
+ *
+ * @param mayRoute - it has the option `subscribedOnly` if each topic has one subscriber
+ */
+export const rollcall = (bus: 'pubsub' | 'adapter', mayRoute = true): System => ({
+  name: mayRoute ? 'rollcall' : 'without `subscribedOnly`',
   open: async (layout) =>
     startServers(bus, layout, {
       project: await projectWithPackage(),
       secret: randomBytes(32).toString('hex'),
+      subscribedOnly: mayRoute && layout.sharesTopics === true,
     }),
 })
