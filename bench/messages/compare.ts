@@ -8,7 +8,7 @@ import type { Cluster, Layout, System } from './systems.ts'
 const ROUND_MS = 1_000
 const ROUNDS = 7
 /** Servers run for days, so the time to compile their code must not count. They share the cores, so more of them need longer. */
-const WARM_UP_MS_EACH = 500
+const WARM_UP_MS_EACH = 1_500
 
 /** One load. Without `perSecond`, which is for each server, it is full speed. */
 export interface Load {
