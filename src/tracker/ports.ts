@@ -11,7 +11,7 @@ export interface Channel {
   send(message: Uint8Array): Promise<void>
   /**
    * Ends when the peer has closed the channel, and throws when the channel broke. Can be read once. Leaving the loop
-   * ends the reading.
+   * ends the reading. On a channel of the purpose `pubsub`, a message may be overwritten when the next one is read.
    */
   readonly messages: AsyncIterable<Uint8Array>
   /** Closes the channel after all sent messages were delivered to the network. Idempotent. Never rejects. */
