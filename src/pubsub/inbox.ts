@@ -203,7 +203,8 @@ export class Inbox {
         throw aboveLimit(`a published message has more than ${MAX_RECORD_BYTES} bytes`)
       // The listeners may take long, and the sender must not take the socket for dead meanwhile.
       if (ask && channel.isSocket === true && now - toldAt > PROGRESS_MS) void tell(true)
-      if (data.length > 0) parts.push(data)
+      // The channel may use the memory of this piece for the next one.
+      if (data.length > 0) parts.push(more ? Buffer.from(data) : data)
       if (bytes === 0) source.skipTo(first)
       if (!more && bytes > 0) {
         const records =

@@ -17,6 +17,8 @@ import { WantedBuckets } from './buckets.ts'
 const WINDOW = { firstBytes: 16 * 1024, leastBytes: 8 * 1024, queueMs: 200 }
 /** Leaves room for the other fields. */
 const MAX_PIECE_BYTES = MAX_PUBSUB_BYTES - 2048
+/** Batches that wait long for their receipt get into the old generation of the heap, which is slow to collect. */
+const MAX_UNASKED_BYTES = 512 * 1024
 
 /** Writes a queue to one channel, only as fast as the receiver confirms it. */
 export class StreamWriter {
@@ -104,7 +106,8 @@ export class StreamWriter {
     this.#window.wrote(bytes)
     const wanted = asks || this.isPausing ? queue.next : queue.awaited
     const isAwaited = !more && this.#askedEnd < wanted && wanted <= queue.next
-    const ask = isAwaited || followsHole || this.#window.unaskedBytes >= halfWindow
+    const ask =
+      isAwaited || followsHole || this.#window.unaskedBytes >= Math.min(halfWindow, MAX_UNASKED_BYTES)
     if (ask) {
       this.#askedEnd = more ? this.#first : queue.next
       this.#ask()

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
@@ -29,6 +30,27 @@ test('a node that publishes a burst and closes at once delivers all of it', asyn
   await brief.registry.close()
   for (const { seen } of [a, b, brief]) expect(seen).toEqual(payloads)
 }, 30_000)
+
+test('long messages of several senders stay whole, also for a listener that takes its time', async () => {
+  const a = await start()
+  const all = [a, await start(a.registry.addresses), await start(a.registry.addresses)]
+  await Promise.all(all.map(({ pubsub }) => pubsub.whenReady()))
+  const got = new Map<string, string[]>()
+  a.pubsub.subscribe('long', ({ node, payload }) => {
+    got.getOrInsert(node, []).push((payload as Buffer).toString('hex'))
+    // Longer than a turn may take, so other channels are read in the middle of a batch.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2)
+  })
+  const sent = new Map<string, string[]>()
+  for (const { pubsub, registry } of all)
+    for (const number of numbers(60)) {
+      const bytes = randomBytes(number % 20 === 19 ? 400_000 : 9_000)
+      sent.getOrInsert(registry.tracker.id, []).push(bytes.toString('hex'))
+      pubsub.publish('long', bytes)
+    }
+  await Promise.all(all.map(({ pubsub }) => pubsub.flush()))
+  expect(got).toEqual(sent)
+})
 
 test('endless publishing leaves the event loop its turns', async () => {
   const { registry, pubsub, seen } = await start()

@@ -27,7 +27,11 @@ const STANDING: Partial<Record<StreamPurpose, number>> = {
   socket: KEY_BYTES,
 }
 /** The pubsub has its own timer for a peer that makes no progress. */
-const PUBSUB_LIMITS: ChannelLimits = { maxMessageBytes: MAX_PUBSUB_BYTES, stallMs: Infinity }
+const PUBSUB_LIMITS: ChannelLimits = {
+  maxMessageBytes: MAX_PUBSUB_BYTES,
+  stallMs: Infinity,
+  lendsMessages: true,
+}
 /** Open channels per peer, purpose and direction. The tracker opens a handful; the rest is for channels that close slowly. */
 const STREAM_LIMITS = { maxInboundStreams: 64, maxOutboundStreams: 64 }
 

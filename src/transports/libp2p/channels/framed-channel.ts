@@ -17,6 +17,8 @@ export interface ChannelLimits {
   readonly stallMs: number
   /** The peer may be silent between two messages for any time. */
   readonly mayBeIdle?: boolean
+  /** A received message is valid only until the next one is read. */
+  readonly lendsMessages?: boolean
 }
 
 function syncError(why: string, cause?: unknown): RollcallError {
@@ -59,7 +61,7 @@ export class FramedChannel implements Channel {
     this.#heard = heard
     this.#stream = stream
     this.#limits = limits
-    this.#frames = new FrameReader(limits.maxMessageBytes)
+    this.#frames = new FrameReader(limits.maxMessageBytes, limits.lendsMessages)
     this.done = new Promise((resolve) => (this.#resolveDone = resolve))
     this.messages = { [Symbol.asyncIterator]: () => this.#read() }
   }
