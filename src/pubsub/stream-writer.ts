@@ -39,6 +39,8 @@ export class StreamWriter {
   #first = 0
   /** The receipts that were asked for confirm the messages below this number. */
   #askedEnd = 0
+  /** The version of the last hint, until it is answered. One answer covers all hints that came while the channel was full. */
+  #hintVersion: number | undefined
   #isBusy = false
   #isStopped = false
 
@@ -80,9 +82,8 @@ export class StreamWriter {
   hinted(hint: PubSubHint): void {
     if (hint.all) this.wanted = undefined
     else (this.wanted ??= new WantedBuckets()).apply(hint)
-    // Nothing may follow the end mark.
-    if (this.mark === 'sent') return
-    this.channel.send(encodePubSubMessage({ $case: 'hinted', value: hint.version })).catch(this.#failed)
+    this.#hintVersion = hint.version
+    this.write()
   }
 
   /**
@@ -91,8 +92,19 @@ export class StreamWriter {
    * @param asks - asks for a receipt in any case, unless all messages are covered by one
    */
   write(asks = false): void {
-    if (!this.mayWrite || this.#isBusy || this.#isStopped || this.mark === 'sent' || !this.#window.hasRoom)
-      return
+    if (this.#isBusy || this.#isStopped || this.mark === 'sent') return
+    if (this.#hintVersion !== undefined) {
+      this.#send([encodePubSubMessage({ $case: 'hinted', value: this.#hintVersion })])
+      this.#hintVersion = undefined
+    } else if (this.mayWrite && this.#window.hasRoom) this.#writePiece(asks)
+  }
+
+  /** Leaves the channel open. */
+  stop(): void {
+    this.#isStopped = true
+  }
+
+  #writePiece(asks: boolean): void {
     const queue = this.#queue
     const halfWindow = Math.floor(this.#window.bytes / 2)
     const pieceBytes = Math.min(MAX_PIECE_BYTES, halfWindow)
@@ -118,11 +130,6 @@ export class StreamWriter {
       this.mark = 'sent'
       this.#send([encodePubSubMessage({ $case: 'end', value: queue.end })])
     }
-  }
-
-  /** Leaves the channel open. */
-  stop(): void {
-    this.#isStopped = true
   }
 
   /**

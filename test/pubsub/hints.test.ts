@@ -1,6 +1,11 @@
 import { describe, expect, it } from 'vitest'
+import { BatchQueue } from '../../src/pubsub/batch-queue.ts'
 import { bucketOf } from '../../src/pubsub/buckets.ts'
+import { StreamWriter } from '../../src/pubsub/stream-writer.ts'
 import { TopicHints } from '../../src/pubsub/topic-hints.ts'
+import { simulate } from '../../src/testing/index.ts'
+import type { Channel } from '../../src/tracker/ports.ts'
+import { decodePubSubMessage } from '../../src/wire/pubsub-message.ts'
 import { isSent, numbers, publishAll, subscribe, TOPIC, withPair } from './members.ts'
 
 it('a topic has the bucket that the protocol defines', () => {
@@ -125,6 +130,18 @@ it(
     }
   }),
 )
+
+it('a sender whose channel is full gives one answer to many hints', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const [sent, room] = [[] as unknown[], Promise.withResolvers<void>()]
+    const send = (bytes: Uint8Array) => (sent.push(decodePubSubMessage(bytes)), room.promise)
+    const hello = { sender: 'a', receiver: 'b', series: 0, attempt: 0, first: 0, unsent: 0 }
+    const writer = new StreamWriter(net.clock, { send } as Channel, new BatchQueue(), hello)
+    for (const version of numbers(100_000, 1)) writer.hinted({ all: true, added: [], removed: [], version })
+    room.resolve()
+    await net.run(1)
+    expect(sent).toMatchObject([{ $case: 'hello' }, { $case: 'hinted', value: 100_000 }])
+  }))
 
 it('hints that have stopped leave no timer, which would keep the process alive', () => {
   const timers = new Set<object>()

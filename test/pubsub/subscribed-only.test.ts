@@ -269,7 +269,10 @@ describe('whenReady', () => {
         for (const number of all.keys()) a.pubsub.publish(`user:${number}`, number)
         void a.pubsub.flush()
       })
-      for (; !state.isReady; await net.run(1)) all.push(subscribe(b, `user:${all.length}`))
+      while (!state.isReady) {
+        all.push(subscribe(b, `user:${all.length}`))
+        await net.run(1)
+      }
       await net.run(100)
       expect(all.length).toBeGreaterThan(5)
       expect(all).toEqual(numbers(all.length).map((number) => [number]))

@@ -5,14 +5,14 @@ import { FrameReader, headerOf } from '../../../../src/transports/libp2p/channel
 const framed = (messages: readonly Uint8Array[]): Buffer =>
   Buffer.concat(messages.flatMap((message) => [headerOf(message.length), message]))
 
-test('readers that share their memory keep each message whole until they take the next one', () => {
+test('readers that share their memory keep each message whole until they take the next one', async () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 8 })
   /** Which reader goes on, and how many bytes it gets. With 0, it takes a message. */
   const steps = fc.array(fc.tuple(fc.nat(2), fc.oneof(fc.constant(0), fc.nat(30))), {
     maxLength: 200,
     size: 'max',
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.tuple(messages, messages, messages), steps, (sent, order) => {
       const readers = sent.map((all) => ({
         all,
