@@ -61,7 +61,7 @@ function rowsOf({ name, perSecond, showsBytes = false }: Load, results: readonly
     [`${name}: CPU`, ...cells('cpuMs', formatTime)],
     showsBytes
       ? [
-          '… received by a server, each second',
+          '… received per server and second',
           ...cells('readBytes', (value) => `${Math.round(value / 1_000)} kB`),
         ]
       : ['… delay', ...cells('delayMs', formatTime)],

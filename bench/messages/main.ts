@@ -49,7 +49,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     ],
   },
   'pubsub 24': {
-    title: '24 servers, one subscriber for each topic',
+    title: '24 servers, one subscriber per topic',
     systems: [redis('redis'), rollcall('pubsub'), rollcall('pubsub', false)],
     runs: [[{ servers: 24, sharesTopics: true }, [{ ...paced(20, 'at'), showsBytes: true }]]],
   },

@@ -6,7 +6,12 @@ export interface PubSubOptions {
   readonly name?: string | undefined
   /** This pubsub cannot subscribe, so other members send it nothing. */
   readonly publishOnly?: boolean | undefined
-  /** Other members send only the topics to which this node subscribes. A new subscription then counts after `flush`. It has no effect while the node has another subscribing pubsub of this name without it. */
+  /**
+   * Other members send only the topics to which this node subscribes. A new subscription then counts after `flush` or `whenReady`.
+   *
+   * The node still gets all messages while it has over 16,384 topics, adds topics in over 40 turns of the event loop a second, or has
+   * another subscribing pubsub of this name without the option.
+   */
   readonly subscribedOnly?: boolean | undefined
   /** Most bytes that wait for one member. Above it, the oldest are dropped, and that member gets `gap`. It also limits one turn. */
   readonly maxQueueBytes?: number | undefined

@@ -27,7 +27,8 @@ export interface PublishOptions {
 export interface PubSubEvents {
   /**
    * Messages of this node were lost, or may have been: its queue overflowed, one of both nodes took the other down, it ended
-   * without a clean stop, or it learnt too late of a subscription with `subscribedOnly`. Comes before its next message. Without a listener, it is logged.
+   * without a clean stop, or it learnt too late of a subscription with `subscribedOnly`. Comes before its next message. Without a listener, it is logged. None comes for a
+   * sender that started and ended while this node was cut off.
    */
   gap: [event: { readonly node: NodeId }]
   /**

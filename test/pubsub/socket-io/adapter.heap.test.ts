@@ -76,3 +76,19 @@ test('nothing stays of packets in the encoding of a parser, whether they can be 
     expect(await heapGrowth(LIMIT, work)).toBeLessThan(LIMIT)
     for (const { tracker } of nodes) expect(tracker.diagnostics().pubsub.received).toBe(count)
   }))
+
+test('nothing stays of servers that open and close on one node', () =>
+  simulate({ seed: 1, record: [], logLimit: 1 }, async (net) => {
+    const nodes = await cluster(2, { net, maxLogWrites: 100 })
+    const [watching, changing] = nodes.map(({ tracker }) => createAdapter(tracker, { name: 'app' }))
+    const server = new Server({ adapter: watching! })
+    async function work() {
+      for (let batch = 0; batch < BATCHES; batch++) {
+        for (let count = 0; count < BATCH; count++) await changing!({ name: '/', server }).close()
+        await net.run(5_000)
+        expect(await server.of('/').adapter.serverCount()).toBe(1)
+      }
+    }
+    await work()
+    expect(await heapGrowth(LIMIT, work)).toBeLessThan(LIMIT)
+  }))
