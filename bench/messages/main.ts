@@ -51,7 +51,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   'pubsub 24': {
     title: '24 servers, one subscriber per topic',
     systems: [redis('redis'), rollcall('pubsub'), rollcall('pubsub', false)],
-    runs: [[{ servers: 24, sharesTopics: true }, [{ ...paced(20, 'at'), showsBytes: true }]]],
+    runs: [[{ servers: 24, sharesTopics: true }, [{ ...paced(5, 'at'), showsBytes: true }]]],
   },
   'pubsub room': { title: '1 server, 1,000 sockets', runs: [ROOM] },
   'socket.io 4': { title: '4 servers', runs: [[{ servers: 4 }, FOUR]] },

@@ -79,10 +79,10 @@ const commands = {
     for (let left = sockets; left > 0; left--) await connectClient(door, left === 1 ? take : undefined)
   },
 
-  /** Greets the others until the first round is prepared. */
+  /** Greets the others until `prepare`. Each greeting goes to all, so more servers greet less often. */
   greet(): void {
     const message = { from: own, number: GREETING, sentAt: 0, text }
-    greetings = setInterval(() => bus.publish(GREETINGS, message, false), 200)
+    greetings = setInterval(() => bus.publish(GREETINGS, message, false), 100 * senders)
   },
 
   async whenGreeted(): Promise<void> {

@@ -50,6 +50,8 @@ async function startServers(
   }
   await Promise.all(senders.map((server) => server.ask('greet')))
   await Promise.all(servers.map((server) => server.ask('whenGreeted')))
+  // That ends the greetings, which would slow down the start of the next system.
+  await Promise.all(senders.map((server) => server.ask('prepare', 200, false)))
   return { senders, servers, processes: senders, end: () => fleet.end() }
 }
 
