@@ -133,12 +133,12 @@ it(
 
 it('a sender whose channel is full gives one answer to many hints', () =>
   simulate({ seed: 1 }, async (net) => {
-    const [sent, room] = [[] as unknown[], Promise.withResolvers<void>()]
+    const [sent, room] = [[] as unknown[], Promise.withResolvers<undefined>()]
     const send = (bytes: Uint8Array) => (sent.push(decodePubSubMessage(bytes)), room.promise)
     const hello = { sender: 'a', receiver: 'b', series: 0, attempt: 0, first: 0, unsent: 0 }
     const writer = new StreamWriter(net.clock, { send } as Channel, new BatchQueue(), hello)
     for (const version of numbers(100_000, 1)) writer.hinted({ all: true, added: [], removed: [], version })
-    room.resolve()
+    room.resolve(undefined)
     await net.run(1)
     expect(sent).toMatchObject([{ $case: 'hello' }, { $case: 'hinted', value: 100_000 }])
   }))
