@@ -4,10 +4,12 @@ import type { Explanation } from '../api/lookups.ts'
 import type { Claim } from '../state/claims.ts'
 
 /** Adds how many keys each instance holds. */
-export function withHeldKeys(explanations: readonly Explanation[], claims: readonly Claim[]): Explanation[] {
-  const byInstance = Map.groupBy(claims, ({ instance }) => instance)
+export function withHeldKeys(
+  explanations: readonly Explanation[],
+  counts: ReadonlyMap<string, number>,
+): Explanation[] {
   return explanations.map((explanation) => {
-    const heldKeys = byInstance.get(explanation.instance?.id ?? '')?.length
+    const heldKeys = counts.get(explanation.instance?.id ?? '')
     return heldKeys === undefined ? explanation : { ...explanation, heldKeys }
   })
 }

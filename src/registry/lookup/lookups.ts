@@ -39,7 +39,7 @@ import type { CallTracker } from '../balance/call-tracker.ts'
 import { readEntry, SERVICE_TOPIC, type ServiceEntry } from '../definition/instance.ts'
 import type { Authorizer } from '../stages/authorizer.ts'
 import type { Overrides } from '../stages/line.ts'
-import { allClaims, ROSTER_TOPIC } from '../state/claims.ts'
+import { countClaims, ROSTER_TOPIC } from '../state/claims.ts'
 import type { Observer, Step } from '../state/steps.ts'
 import { explainInvalid, explainRefused, explainService, withFreeze } from './explain.ts'
 import { withHeldKeys, withHolds } from './explain-holds.ts'
@@ -189,9 +189,9 @@ export class Lookups implements Observer {
       ...explainInvalid(entries),
     ]
     const { name, key } = query
-    return key === undefined
-      ? withHeldKeys(all, has(ROSTER_TOPIC, name) ? allClaims(tracker, name) : [])
-      : withHolds(all, key, index.claimsOf(name, key), (node) => nodeInfo(node)?.name || node)
+    if (key !== undefined)
+      return withHolds(all, key, index.claimsOf(name, key), (node) => nodeInfo(node)?.name || node)
+    return has(ROSTER_TOPIC, name) ? withHeldKeys(all, countClaims(tracker, name)) : all
   }
 
   services(name?: string, options: Pick<FilterOptions, 'node'> = {}): readonly Instance[] {

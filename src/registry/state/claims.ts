@@ -56,6 +56,20 @@ export const allClaims = (tracker: RegistryNode['tracker'], service?: string): C
     .filter(({ meta }) => service === undefined || (isRecord(meta) && meta['service'] === service))
     .flatMap((entry) => readClaim(entry) ?? [])
 
+/** The number of claims to the keys of a service, by the id of their instance. Unlike `allClaims`, it makes no object for each. */
+export function countClaims(tracker: RegistryNode['tracker'], service: string): Map<string, number> {
+  const byNode = new Map<NodeId, Map<number, { readonly id: string; count: number }>>()
+  for (const { node, incarnation, meta } of tracker.list(HOLD_TOPIC)) {
+    const ref = isRecord(meta) && meta['service'] === service ? meta['ref'] : undefined
+    if (typeof ref !== 'number') continue
+    const byRef = byNode.getOrInsertComputed(node, () => new Map())
+    byRef.getOrInsertComputed(ref, () => ({ id: instanceId({ node, incarnation, ref }), count: 0 })).count++
+  }
+  return new Map(
+    byNode.values().flatMap((byRef) => byRef.values().map(({ id, count }) => [id, count] as const)),
+  )
+}
+
 /** Undefined if the entry is not valid. */
 function readClaim({ node, incarnation, key, meta }: Entry<Json>): Claim | undefined {
   const { service, ref, since, movable, ending } = isRecord(meta) ? meta : {}
