@@ -124,3 +124,20 @@ test('a node that cannot join says that its hold waits for that', () =>
       'hold has waited 10 s for the key "line\\" break" of "Docs": this node is joining its cluster, or catches up after a pause',
     ])
   }))
+
+test('a cause that has ended is not repeated while another one lasts', () => {
+  const { lines, logger } = keyLogs()
+  return withFleet(
+    2,
+    async ({ net, nodes: [a, b] }) => {
+      const hold = await take(a, keysOf(a)[0])
+      ask(a, hold.key)
+      ask(a, keysOf(b)[0], { wait: true })
+      await net.run(20_000)
+      hold.release()
+      await net.run(60_000)
+      expect(lines.slice(2)).toEqual([expect.stringMatching(/leaves it free.*still so/)])
+    },
+    { logger },
+  )
+})

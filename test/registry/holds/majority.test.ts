@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { Monitor } from '../../../src/index.ts'
+import { createTracker, Monitor } from '../../../src/index.ts'
 import {
   cluster,
   simAddress,
@@ -326,6 +326,24 @@ describe('a node that returns, and still misses most nodes because they have lef
       expect((await take(away, keysOf(away, 'new')[0])).signal.aborted).toBe(false)
     }))
 
+  test('takes keys within a minute beside a new instance, although no node that it knows has returned', () =>
+    withSite('-wwww', async ({ net, nodes, start, heldBy }) => {
+      const [seed, away, ...others] = nodes
+      net.isolate(away)
+      await net.run(DOWN_MS)
+      for (const node of [...others, seed]) await net.settle(node.close())
+      await seed.restart({ id: 'another seed' })
+      const worker = await start('new', seed)
+      await net.run(DOWN_MS)
+      net.heal()
+      net.isolate(others)
+      await net.run(50_000)
+      expect((await net.settle(away.registry.hold(DOCS, keysOf(away, 'new')[0]), 1_000)).signal.aborted).toBe(
+        false,
+      )
+      expect(heldBy(worker, away)).toEqual(ALL_KEYS)
+    }))
+
   test('does not stop the holds of a node that has started meanwhile', () =>
     withReturn('--wwwww', async ({ net, nodes: [seed], start }, back) => {
       const worker = await start('new', seed)
@@ -345,6 +363,22 @@ describe('a node that returns, and still misses most nodes because they have lef
       expect(heldBy(worker)).toEqual(ALL_KEYS)
     }))
 })
+
+test('a process with only a tracker does not tell the smaller side that it may take keys', () =>
+  withSite('wwwwww', async (site) => {
+    const { net, nodes, heldBy } = site
+    const [clock, address] = [net.clock.node(), simAddress('tracker')]
+    const transport = net.transport({ id: 'tracker', address, join: [nodes[5].address], clock })
+    const tracker = await createTracker({ transport, clock, logger: false })
+    await net.run(5_000)
+    const [, smaller] = split(site, 4, 'tracker')
+    await net.run(3 * DOWN_MS)
+    expect([heldBy(...smaller), tracker.nodes().filter(({ status }) => status === 'up').length]).toEqual([
+      [],
+      3,
+    ])
+    await net.settle(tracker.close())
+  }))
 
 test('the larger side, and a cluster with one lost host, write no report', () =>
   withSite('wwwww', async (site) => {

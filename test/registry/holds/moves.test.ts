@@ -95,6 +95,33 @@ test('at most 32 moves are open, each release starts one more, and a key that th
     expect(told(holds)).toHaveLength(37)
   }))
 
+test('a key whose target hangs before its turn stays, and the others still move', () =>
+  withFleet(1, async ({ net, nodes: [a], join }) => {
+    const holds = await takeAll(a, MANY)
+    const [b, c] = [await join('b'), await join('c')]
+    for (const node of [b, c]) node.registry.register(DOCS)
+    await net.run(TOLD_MS)
+    const [first, ofC] = [told(holds), shareOf(c, MANY)]
+    b.stall(14_000)
+    await net.until('a suspects b', 10_000, () => a.tracker.suspicionOf(b.id) !== undefined)
+    for (const hold of holds) hold.signal.addEventListener('abort', hold.release)
+    for (const hold of first) hold.release()
+    await net.run(100)
+    const keysOfHolds = (some: Hold[]) => new Set(some.map(({ key }) => key))
+    expect(keysOfHolds(told(holds))).toEqual(keysOfHolds(first).union(new Set(ofC)))
+  }))
+
+test('a hold that has already aborted takes no place among the open moves', () =>
+  withFleet(1, async ({ net, nodes: [a], instanceOf, join }) => {
+    await takeAll(a, MANY.slice(0, 200))
+    instanceOf(a).setState('unready')
+    instanceOf(a).clearState()
+    const holds = await takeAll(a, MANY.slice(200))
+    ;(await join('b')).registry.register(DOCS)
+    await net.run(TOLD_MS)
+    expect(told(holds)).toHaveLength(32)
+  }))
+
 test('holders that release at once move all keys, 32 in a turn', () =>
   withFleet(1, async ({ net, nodes: [a], join }) => {
     const holds = await takeAll(a, MANY)
@@ -195,6 +222,19 @@ describe('an instance within its observeMs', () => {
       { logger: keyLogs().logger },
     ),
   )
+
+  test('gets no further keys when other things change, although those of its sample are free', () =>
+    withFleet(1, async ({ net, nodes: [a], join }) => {
+      const open = work(a, MANY.slice(0, 16), { movable })
+      serve((await join('fresh')).registry, DOCS, answer(200), { observeMs: 60_000 }).catch(() => undefined)
+      await net.run(TOLD_MS)
+      const kept = keysIn(open)
+      for (const name of ['x', 'y']) {
+        ;(await join(name)).registry.register({ ...DOCS, weight: 0 })
+        await net.run(TOLD_MS)
+      }
+      expect([keysIn(open), kept.length < 16]).toEqual([kept, true])
+    }))
 
   test('stalls the rollout if it fails the calls of its sample', () =>
     withFleet(

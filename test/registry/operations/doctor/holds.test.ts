@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { serve } from '../../../../src/service/index.ts'
-import { DOCS, KEYS, keysOf, routeOf, take, withFleet } from '../../holds/fleet.ts'
+import { DOCS, KEYS, keysOf, routeOf, take, TOLD_MS, withFleet } from '../../holds/fleet.ts'
 import { examine, expectOnly, summariesOf } from './examined.ts'
 
 test('any node names a hold that was told to end, until its release', () =>
@@ -92,3 +92,19 @@ test.each([
     expect(summariesOf(await examine(a!))).toEqual([])
   }),
 )
+
+test('holds of a service without an instance, and holds that are young, are no finding', () =>
+  withFleet(2, async ({ net, nodes: [a, b], instanceOf }) => {
+    await net.run(180_000)
+    instanceOf(a!).update({ weight: 1e6 })
+    await net.run(TOLD_MS)
+    await net.settle(Promise.all(KEYS.map((key) => a!.registry.hold('Docs', key))))
+    instanceOf(a!).update({ weight: 1 })
+    await net.run(60_000)
+    expect(summariesOf(await examine(b!))).toEqual([])
+    await net.run(70_000)
+    expectOnly(await examine(b!), 'keys-uneven')
+    for (const node of [a!, b!]) instanceOf(node).unregister()
+    await net.run(TOLD_MS)
+    expect((await examine(b!)).findings.map(({ code }) => code)).not.toContain('keys-uneven')
+  }))
