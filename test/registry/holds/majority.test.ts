@@ -271,6 +271,22 @@ describe('a node that starts on the smaller side', () => {
       { permdownPeriodMs: 300_000 },
     ))
 
+  test('forgets the other side when it has been the larger one for a while, also if its informant has left', () =>
+    withSite('wwww', async ({ net, nodes: [a, b, ...others], heldBy, start }) => {
+      for (const node of [b, ...others]) vanish(node)
+      await net.run(DOWN_MS)
+      const first = await start('first', a)
+      await net.run(10_000)
+      await net.settle(a.close())
+      await net.run(2 * DOWN_MS)
+      expect(heldBy(first)).toEqual([])
+      const later = [await start('x', first), await start('y', first), await start('z', first)]
+      await net.run(DOWN_MS)
+      for (const node of later) await net.settle(node.close())
+      await net.run(10_000)
+      expect(heldBy(first)).toEqual(ALL_KEYS)
+    }))
+
   test('takes keys once new nodes have made it the larger side', () =>
     withSite('wwww', async ({ net, nodes: [a, ...others], heldBy, start }) => {
       others.forEach(vanish)
@@ -404,4 +420,21 @@ test('reports that are not valid change nothing', () =>
       b.tracker.track(new Monitor(), '$missing', 'nodes', meta)
     await net.run(TOLD_MS)
     expect(heldBy(a)).toEqual(ALL_KEYS)
+  }))
+
+test('a node that is back with the working side of one service still gives up the keys of another', () =>
+  withSite('-wwww', async ({ net, nodes: [seed, away, ...others], start, heldBy }) => {
+    for (const node of [away!, others[0]!]) node.registry.register({ name: 'Other', version: '1.0.0' })
+    await net.run(TOLD_MS)
+    net.isolate(away)
+    await net.run(DOWN_MS)
+    for (const node of [...others, seed]) await net.settle(node.close())
+    await seed.restart({ id: 'another seed' })
+    const worker = await start('new', seed)
+    await net.run(DOWN_MS)
+    net.heal()
+    net.isolate(others)
+    await net.run(2 * DOWN_MS)
+    const owns = (name: string) => KEYS.some((key) => away!.registry.owns(name, '*', { key }))
+    expect([owns('Docs'), owns('Other'), heldBy(worker)]).toEqual([true, false, ALL_KEYS])
   }))
