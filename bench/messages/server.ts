@@ -21,6 +21,7 @@ const GREETING = -1
 const GREETINGS = 'greetings'
 
 let bus: Bus
+let busName = ''
 let own = -1
 let senders = 1
 let topics: string[] = []
@@ -64,6 +65,7 @@ const commands = {
     settings: Omit<Settings, 'topics' | 'hasSockets'>,
   ): Promise<Pick<Bus, 'addresses' | 'door'>> {
     const hasSockets = sockets !== undefined
+    busName = name
     own = index
     senders = servers
     received = Array.from({ length: hasSockets ? 0 : servers }, () => 0)
@@ -125,7 +127,7 @@ const commands = {
   async receive(counts: readonly number[]): Promise<number[]> {
     while (fault === undefined && received.some((count, from) => count < (counts[from] ?? 0)))
       await setTimeout(2)
-    if (fault !== undefined) throw new Error(fault)
+    if (fault !== undefined) throw new Error(`${busName}, ${fault}`)
     return delaysMs ?? []
   },
 }
