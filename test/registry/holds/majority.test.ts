@@ -423,7 +423,7 @@ test('reports that are not valid change nothing', () =>
   }))
 
 test('a node that is back with the working side of one service still gives up the keys of another', () =>
-  withSite('-wwww', async ({ net, nodes: [seed, away, ...others], start, heldBy }) => {
+  withSite('-wwwww', async ({ net, nodes: [seed, away, ...others], start, heldBy }) => {
     for (const node of [away!, others[0]!]) node.registry.register({ name: 'Other', version: '1.0.0' })
     await net.run(TOLD_MS)
     net.isolate(away)
@@ -435,6 +435,6 @@ test('a node that is back with the working side of one service still gives up th
     net.heal()
     net.isolate(others)
     await net.run(2 * DOWN_MS)
-    const owns = (name: string) => KEYS.some((key) => away!.registry.owns(name, '*', { key }))
+    const owns = (name: string) => KEYS.some((key) => away!.registry.owns(name, '*', { key: `free ${key}` }))
     expect([owns('Docs'), owns('Other'), heldBy(worker)]).toEqual([true, false, ALL_KEYS])
   }))
