@@ -41,7 +41,7 @@ const ANSWER_MS = 200
  *
  * Each node lists the stamps of the ready nodes in its roster. The writes of a node arrive in order. So if its roster has the stamp
  * of this node, all its earlier claims are known here, and it has left the keys of this node alone since then. Any other ready node
- * is a rival. A key waits:
+ * is a rival, unless it takes no keys. A key waits:
  *
  * 1. until this node is sure that it knows all instances: a node that is sure has listed it, or it has synced with its neighbours
  * 2. while a roster that lists this node has a stamp that is unknown here
@@ -108,15 +108,20 @@ export class Agreement {
     const listOf = ({ stamps: text }: Roster): ReadonlySet<string> =>
       sets.getOrInsertComputed(text, () => new Set(text.split(' ')))
     const [rivals, sureNodes]: [NodeId[], NodeId[]] = [[], []]
+    const now = clock.now()
+    const voteAt = this.#spellBeganAt + Math.max(ANSWER_MS, options.downPeriodMs / 2)
     let agreeing = 1
     for (const node of instances.nodes) {
       if (node === tracker.id) continue
       const roster = rosters.get(node)
       const list = roster && listOf(roster)
-      if (own !== undefined && list?.has(own) === true && list.has(stamps.get(node) ?? '')) {
+      const knowsThis = own !== undefined && list?.has(own) === true
+      // A node that was out may have begun to take keys behind a new split, where it still sees this one as out too.
+      const staysOut = roster?.state === 'out' && (knowsThis || now >= voteAt)
+      if (knowsThis && list.has(stamps.get(node) ?? '')) {
         agreeing++
         if (roster?.state === 'sure') sureNodes.push(node)
-      } else if (stamps.has(node) && roster?.state !== 'out') rivals.push(node)
+      } else if (stamps.has(node) && !staysOut) rivals.push(node)
     }
     this.sureNodes = sureNodes
     this.#isSure ||= sureNodes.length > 0
@@ -127,10 +132,9 @@ export class Agreement {
     this.#known = new Set([...stamps.values(), ...past])
     const news = lists.find((list) => list.has(own ?? '') && !list.isSubsetOf(this.#known))
     const informed = news && rosters.entries().find(([, roster]) => sets.get(roster.stamps) === news)?.[0]
-    const answersAt =
-      this.#spellBeganAt + (this.#hasHalf ? ANSWER_MS : Math.max(ANSWER_MS, options.downPeriodMs / 2))
-    const awaitsAnswers = rivals.length > 0 && clock.now() < answersAt
-    this.dueAt = awaitsAnswers ? answersAt : Infinity
+    const answersAt = this.#hasHalf ? this.#spellBeganAt + ANSWER_MS : voteAt
+    const awaitsAnswers = rivals.length > 0 && now < answersAt
+    this.dueAt = [answersAt, voteAt].find((at) => rivals.length > 0 && now < at) ?? Infinity
     const [rival] = awaitsAnswers ? rivals : []
     if (informed !== undefined) this.#awaitedByAll = { is: 'news', node: informed }
     else this.#awaitedByAll = rival === undefined ? FIRST_ANSWERS : { is: 'answer', node: rival }

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
-import { ask, DOCS, keysOf, withFleet, type Asked, type Fleet } from './fleet.ts'
+import { cluster, simulate } from '../../../src/testing/index.ts'
+import { pull } from '../operations/levers/lever-cluster.ts'
+import { ALL_KEYS, ask, DOCS, keysIn, keysOf, withFleet, work, type Asked, type Fleet } from './fleet.ts'
 
 const isOpen = ({ state, hold }: Asked) => state === 'held' && !hold.signal.aborted
 
@@ -40,3 +42,21 @@ test('with a delay of 400 ms, each key has one holder once the claims have met',
     await fleet.net.run(500)
     expect(holders()).toEqual([1])
   }))
+
+test.each([600, 800, 1_000, 1_200])(
+  'a split %i ms after the start of a cluster, and a lever on one side, give no key two holders',
+  (splitMs) =>
+    simulate({ seed: 1, delayMs: [100, 150] }, async (net) => {
+      const nodes = await cluster(5, { net, formWithinMs: 0, administrators: ['a-1'] })
+      for (const [at, { registry }] of nodes.entries()) registry.register({ ...DOCS, version: `1.${at}.0` })
+      const open = nodes.map((node) => work(node))
+      await net.run(splitMs)
+      net.partition(nodes.slice(0, 3), nodes.slice(3))
+      pull(nodes[0], { kind: 'shift', service: 'Docs', version: '1.0.0', percent: 60 })
+      for (let ms = 0; ms < 40_000; ms += 100) {
+        await net.run(100)
+        expect(keysIn(...open)).toEqual([...new Set(keysIn(...open))])
+      }
+      expect(keysIn(...open.slice(0, 3))).toEqual(ALL_KEYS)
+    }),
+)
