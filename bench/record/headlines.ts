@@ -54,9 +54,13 @@ const SOURCES: readonly Source[] = [
   { what: 'presence: delay among 8 busy servers', ...WRITERS, at: 1 },
   { what: '200-byte messages a second (more is better)', ...MESSAGES, row: '200 bytes' },
   { what: '64-KiB messages a second (more is better)', ...MESSAGES, row: '64 KiB' },
-  { what: 'CPU for a message, 4 servers', ...MESSAGES, row: '… at 500 a second' },
+  {
+    what: 'routed messages a second (more is better)',
+    ...MORE_SERVERS,
+    row: 'one subscriber for each topic:',
+  },
   { what: 'CPU for a message, 12 servers', ...MORE_SERVERS, row: '… at 50 a second' },
-  { what: 'delay of a message, 4 servers', ...MESSAGES, row: '… delay' },
+  { what: 'CPU for a routed message', ...MORE_SERVERS, row: '… at 100 a second' },
   { what: 'delay of a message, 12 servers', ...MORE_SERVERS, row: '… delay' },
   { what: 'delay with Socket.IO, 12 servers', id: 'messages socket.io 12', row: '… delay' },
 ]
