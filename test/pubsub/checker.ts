@@ -40,6 +40,7 @@ interface Visit {
 /** A node that publishes one message and ends. */
 interface Job {
   id?: string
+  endedAt?: number
   readonly startedAt: number
   /** Whether its seed is one that no fault touches. */
   readonly hasSeed: boolean
@@ -235,7 +236,10 @@ class World {
     const { tracker } = node
     job.id = node.id
     createPubSub(tracker, { publishOnly: this.#chance(0.5) }).publish('job', number)
-    void node.close().then(() => (job.dropped = tracker.diagnostics().pubsub.dropped))
+    void node.close().then(() => {
+      job.dropped = tracker.diagnostics().pubsub.dropped
+      job.endedAt = this.#now
+    })
   }
 
   /** @param mayOverflow - it may publish more at once than a tight queue holds */
@@ -432,7 +436,7 @@ export async function checkStory({ seed, nodes: count, realistic, isGentle }: St
       }
       for (const { got } of receiver.visits) totals.deliveries += got.length
       // A paused node may pass on the beat of a job to a member that started after it. That member cannot tell that it has missed nothing.
-      const earlier = world.jobs.filter(({ startedAt }) => startedAt < receiver.startedAt).map(({ id }) => id)
+      const earlier = world.jobs.filter(({ endedAt = Infinity }) => endedAt < receiver.startedAt).map(({ id }) => id)
       for (const event of receiver.log)
         if ('got' in event) totals.deliveries++
         else if (!earlier.includes(event.gap)) totals.gaps++
