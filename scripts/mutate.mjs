@@ -58,7 +58,9 @@ const config = {
   concurrency: hasSockets ? 3 : 1,
   // A mutant that times out counts as dead. A busy machine must not cause that.
   timeoutMS: 30_000,
-  reporters: ['clear-text', 'progress', 'json'],
+  reporters: ['clear-text', 'progress', 'json', 'event-recorder'],
+  // The other reports come only at the end. This one has a file for each mutant, also after an interrupted run.
+  eventReporter: { baseDir: '.stryker/events' },
   clearTextReporter: { logTests: false, reportTests: false },
   jsonReporter: { fileName: '.stryker/report.json' },
 }
