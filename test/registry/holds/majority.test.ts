@@ -236,6 +236,19 @@ describe('a node that starts on the smaller side', () => {
       expect([KEYS.filter((key) => b.registry.owns(DOCS, '*', { key })), heldBy(e)]).toEqual([[], []])
     }))
 
+  test.each([
+    ['ww-|w-', true],
+    ['www|w-', false],
+  ])('of %s makes the split even, so the instances decide whether it takes keys: %s', (shape, takesKeys) =>
+    withSite(shape.replace('|', ''), async (site) => {
+      const [, smaller] = split(site, 3, 'new')
+      await site.net.run(DOWN_MS)
+      const newcomer = await site.start('new', smaller[0])
+      await site.net.run(20_000)
+      expect(site.heldBy(newcomer).length > 0).toBe(takesKeys)
+    }),
+  )
+
   test('takes keys if that side has all instances', () =>
     withSite('---ww', async (site) => {
       const [, [d, e]] = split(site, 3, 'new')
@@ -394,6 +407,16 @@ test('a process with only a tracker does not tell the smaller side that it may t
       3,
     ])
     await net.settle(tracker.close())
+  }))
+
+test('an entry of another topic that has the name of the service is no instance', () =>
+  withSite('w--', async (site) => {
+    const { net, nodes, heldBy } = site
+    for (const { tracker } of nodes) tracker.track(new Monitor(), 'jobs', 'Docs', {})
+    await net.run(TOLD_MS)
+    split(site, 1)
+    await net.run(2 * DOWN_MS)
+    expect(heldBy(nodes[0])).toEqual(ALL_KEYS)
   }))
 
 test('the larger side, and a cluster with one lost host, write no report', () =>
