@@ -129,7 +129,9 @@ export class Agreement {
 
     const lists = [...sets.values()]
     const past = takesKeys ? [...this.#known].filter((stamp) => lists.some((list) => list.has(stamp))) : []
-    this.#known = new Set([...stamps.values(), ...past])
+    // A full node may have dropped the roster of an instance that is known here.
+    const withoutRoster = terms.values().map((text) => stampOf(text))
+    this.#known = new Set([...stamps.values(), ...withoutRoster, ...past])
     const news = lists.find((list) => list.has(own ?? '') && !list.isSubsetOf(this.#known))
     const informed = news && rosters.entries().find(([, roster]) => sets.get(roster.stamps) === news)?.[0]
     const answersAt = this.#hasHalf ? this.#spellBeganAt + ANSWER_MS : voteAt

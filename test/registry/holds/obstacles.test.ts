@@ -26,6 +26,27 @@ test('a node with a partial copy of another one takes no key, until there is roo
     await net.until('a takes the key', 120_000, () => waiting.state === 'held')
   }))
 
+test.each([
+  ['hears this node', 1, TOLD_MS],
+  ['has no room for the writes of this node', 0, 16_000],
+])('a node that takes no keys, and %s, delays none for long', (_, crowded, limitMs) =>
+  simulate({ seed: 1 }, async (net) => {
+    const nodes = await cluster(3, { net, each: (at) => (at === 2 ? { maxReplicaBytes: 1_000_000 } : {}) })
+    const [a] = nodes
+    const [instance] = nodes.map(({ registry }) => registry.register(DOCS))
+    await net.run(TOLD_MS)
+    ;(await take(a, keysOf(a)[0])).release()
+    const monitor = new Monitor()
+    for (let at = 0; at < 200; at++)
+      nodes[crowded].tracker.track(monitor, 'ballast', String(at), String(at).padEnd(5_000))
+    await net.run(5 * TOLD_MS)
+    instance.update({ weight: 200 })
+    const requests = keysOf(a).map((key) => ask(a, key, { wait: true }))
+    await net.run(limitMs)
+    expect(new Set(requests.map(({ state }) => state))).toEqual(new Set(['held']))
+  }),
+)
+
 test('a node without room for its roster rejects, and takes keys when there is room', () =>
   simulate({ seed: 1 }, async (net) => {
     const [a] = await cluster(1, { net, maxEntriesPerNode: 2 })
