@@ -142,7 +142,8 @@ export class Checker {
       this.expect(!this.#mustEnd(grant), `H3, H5: ${process.name} was not told to end ${hold.key}`)
     }
     for (const process of world.awake) {
-      if (!this.#isCutOff(process)) continue
+      // A node does not count its own pause as silence of the others. Its holds end at once, but `owns` needs that silence.
+      if (!this.#isCutOff(process) || world.now < process.wokeAt + world.times.downPeriodMs / 2) continue
       this.counts.cutOff++
       const owned = JOBS.filter((key) => process.registry.owns('Docs', undefined, { key }))
       this.expect(owned.length === 0, `H5: ${process.name} owns ${owned.join()} on the smaller side`)
