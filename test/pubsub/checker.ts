@@ -436,7 +436,9 @@ export async function checkStory({ seed, nodes: count, realistic, isGentle }: St
       }
       for (const { got } of receiver.visits) totals.deliveries += got.length
       // A paused node may pass on the beat of a job to a member that started after it. That member cannot tell that it has missed nothing.
-      const earlier = world.jobs.filter(({ endedAt = Infinity }) => endedAt < receiver.startedAt).map(({ id }) => id)
+      const earlier = world.jobs
+        .filter(({ endedAt = Infinity }) => endedAt < receiver.startedAt)
+        .map(({ id }) => id)
       for (const event of receiver.log)
         if ('got' in event) totals.deliveries++
         else if (!earlier.includes(event.gap)) totals.gaps++

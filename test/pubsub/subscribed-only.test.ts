@@ -221,6 +221,21 @@ describe('a sender that does not answer', () => {
     })(),
   )
 
+  it(
+    'for the second time causes no gap for what it had left out before the first',
+    withPair(async (a, b, net) => {
+      a.pubsub.publish('unheard', 0)
+      for (const topic of ['new', 'newer']) {
+        await net.run(10_000)
+        a.node.stall(8_000)
+        subscribe(b, topic)
+        await net.settle(b.pubsub.flush())
+      }
+      await net.run(10_000)
+      expect(b.seen).toEqual([`gap ${a.node.id}`])
+    }),
+  )
+
   it('on a dead socket gets a new stream, although it has nothing to send', () =>
     simulate({ seed: 1 }, async (net) => {
       const nodes = await cluster(2, { net })
@@ -308,5 +323,18 @@ it(
     await net.settle(plain.pubsub.close())
     expect(await state()).toEqual([true, false])
     expect(await isSent(a, b, TOPIC)).toBe(true)
+  }),
+)
+
+it(
+  'messages that are left out cause no traffic',
+  withPair(async (a, _, net) => {
+    await net.run(10_000)
+    const { messages } = net.traffic.pubsub
+    for (const number of numbers(20)) {
+      a.pubsub.publish('unheard', number)
+      await net.run(500)
+    }
+    expect(net.traffic.pubsub.messages).toBe(messages)
   }),
 )
