@@ -26,7 +26,7 @@ interface LocalBroadcasts {
 }
 
 interface Packet {
-  readonly data: unknown[]
+  data: unknown[]
   /** The id of its acknowledgement. */
   readonly id?: number
 }
@@ -237,15 +237,24 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
     const read = (): Packet | undefined =>
       isEncoded ? this.#decode(data.packet as Chunks) : (data.packet as Packet)
     const packet = this.hasSocketsIn(options.rooms) ? read() : undefined
-    if (data.requestId === undefined) {
-      if (packet !== undefined) here.broadcast.call(this, packet, options)
-    } else if (packet === undefined) this.#servers.answer(node, data.requestId, { count: 0 })
-    else
-      this.#askClients(
-        { node, id: data.requestId, parser: isEncoded ? this.#parser : undefined },
-        packet,
-        options,
-      )
+    const { requestId: id } = data
+    const parser = isEncoded ? this.#parser : undefined
+    if (packet !== undefined) {
+      try {
+        if (id === undefined) here.broadcast.call(this, packet, options)
+        else this.#askClients({ node, id, parser }, packet, options)
+        return
+      } catch (error) {
+        // A recursive encoder can reach the end of the stack only here. Other errors of listeners are those of the program.
+        if (parser === undefined || (toError(error).name !== 'RangeError' && parser.canEncode(packet.data)))
+          throw error
+        const text = `the option parser of Socket.IO cannot encode a packet of another server, which is dropped: ${toError(error).message}`
+        this.#servers.warn('encoder', text)
+      }
+    }
+    if (id === undefined) return
+    this.#answers.forget(node, id)
+    this.#servers.answer(node, id, { count: 0 })
   }
 
   /** Logs a failure. */
@@ -288,7 +297,10 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
 
   #broadcastOf(packet: Packet, options: BroadcastOptions): Message {
     if (this.#parser === undefined) return this.#messageOf(MessageType.BROADCAST, options, { packet })
-    return this.#messageOf(ENCODED_BROADCAST, options, { packet: this.#parser.encodeEvent(packet.data) })
+    const { chunks, data } = this.#parser.encodeEvent(packet.data)
+    // A decoder may change values, and the clients of all servers must get the same.
+    packet.data = data
+    return this.#messageOf(ENCODED_BROADCAST, options, { packet: chunks })
   }
 
   #messageOf(type: number, { rooms, except = new Set(), flags }: BroadcastOptions, data: object): Message {

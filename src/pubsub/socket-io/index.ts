@@ -30,13 +30,16 @@ function nameOf(options: Partial<AdapterOptions> = {}): string {
 
 /**
  * Returns an adapter for one server of Socket.IO. Values travel as JSON, with binary data at any depth. With the option `parser`, which
- * all servers of the name must share, the events and acknowledgements of clients travel in its encoding. `connectionStateRecovery` has no effect, because nothing is stored.
+ * all servers of the name must share, the events and acknowledgements of clients travel in its encoding. So each broadcast
+ * passes its `Decoder`, which must answer at once. `fetchSockets` and `serverSideEmit` still use JSON. `connectionStateRecovery` has no
+ * effect, because nothing is stored.
  *
  * Acknowledgements, `fetchSockets` and `serverSideEmit` stop waiting for a server when it goes down or closes Socket.IO, and succeed
  * without it and its clients.
  *
  * An `emit` throws `ROLLCALL_LIMIT_EXCEEDED` if its packet is too large for the pubsub. It throws `ROLLCALL_INVALID_ARGUMENT` for a
- * `BigInt`, a `Blob`, a cycle or more than about 1,000 levels, or for what a custom parser refuses. Then it reaches nobody.
+ * `BigInt`, a `Blob`, a cycle or more than about 1,000 levels. With a custom parser, it throws that for what the parser cannot
+ * encode or decode. Then it reaches nobody.
  *
  * Throws as `createPubSub`, and `ROLLCALL_INVALID_OPTION` without a `name`.
  */

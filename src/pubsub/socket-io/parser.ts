@@ -2,7 +2,7 @@ import { RollcallError, toError } from '../../base/errors.ts'
 
 /** The option `parser` of Socket.IO, as its manual describes it. */
 export interface ParserOption {
-  readonly Encoder: new () => { encode(packet: object): Chunks }
+  readonly Encoder: new () => { encode(packet: object): readonly (string | ArrayBufferView | ArrayBuffer)[] }
   readonly Decoder: new () => {
     on(event: 'decoded', listener: (packet: { readonly data: unknown[] }) => void): unknown
     add(chunk: unknown): void
@@ -10,8 +10,8 @@ export interface ParserOption {
   }
 }
 
-/** What a parser makes of one packet: texts and binary data. */
-export type Chunks = readonly unknown[]
+/** What a parser makes of one packet. A text is its bytes in an array, because JSON would escape it a second time. */
+export type Chunks = readonly (ArrayBufferView | ArrayBuffer | [Buffer])[]
 
 /** The types of packets in the protocol of Socket.IO. */
 const EVENT = 2
@@ -29,9 +29,30 @@ export class Parser {
     this.#nsp = namespace
   }
 
-  /** Takes the name of an event and its arguments. Throws `ROLLCALL_INVALID_ARGUMENT`. */
-  encodeEvent(data: readonly unknown[]): Chunks {
-    return this.#encode({ type: EVENT, data, nsp: this.#nsp })
+  /**
+   * Takes the name of an event and its arguments. `data` is what other servers will read from the chunks. Throws
+   * `ROLLCALL_INVALID_ARGUMENT`, also if they could not pass it on.
+   */
+  encodeEvent(data: readonly unknown[]): { readonly chunks: Chunks; readonly data: unknown[] } {
+    const chunks = this.#encode({ type: EVENT, data, nsp: this.#nsp })
+    let packet
+    try {
+      packet = this.decode(chunks)
+    } catch (cause) {
+      throw refusal('decode', cause)
+    }
+    // Each server encodes it again for its clients.
+    this.#encode({ ...packet, nsp: this.#nsp })
+    return { chunks, data: packet.data }
+  }
+
+  canEncode(data: readonly unknown[]): boolean {
+    try {
+      this.#encode({ type: EVENT, data, nsp: this.#nsp })
+      return true
+    } catch {
+      return false
+    }
   }
 
   /** Throws `ROLLCALL_INVALID_ARGUMENT`. */
@@ -47,20 +68,26 @@ export class Parser {
     let data: unknown[] | undefined
     decoder.on('decoded', (packet) => (data = packet.data))
     try {
-      for (const chunk of chunks) decoder.add(chunk)
+      for (const chunk of chunks) decoder.add(Array.isArray(chunk) ? chunk[0].toString() : chunk)
     } finally {
       decoder.destroy()
     }
-    if (!Array.isArray(data)) throw new Error('the decoder has given no packet')
+    if (!Array.isArray(data)) throw new Error('the decoder has given no packet at once')
     return { type: EVENT, data }
   }
 
   #encode(packet: object): Chunks {
     try {
-      return this.#encoder.encode(packet)
+      return this.#encoder
+        .encode(packet)
+        .map((chunk) => (typeof chunk === 'string' ? [Buffer.from(chunk)] : chunk))
     } catch (cause) {
-      const text = `the option parser of Socket.IO cannot encode the value: ${toError(cause).message}`
-      throw new RollcallError('ROLLCALL_INVALID_ARGUMENT', text, { cause })
+      throw refusal('encode', cause)
     }
   }
+}
+
+function refusal(step: 'encode' | 'decode', cause: unknown): RollcallError {
+  const text = `the option parser of Socket.IO cannot ${step} the value: ${toError(cause).message}`
+  return new RollcallError('ROLLCALL_INVALID_ARGUMENT', text, { cause })
 }

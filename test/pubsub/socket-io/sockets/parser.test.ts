@@ -1,3 +1,4 @@
+import { Decoder, Encoder } from 'socket.io-parser'
 import { expect, test } from 'vitest'
 import { parser } from '../v8-parser.ts'
 import { addSite, NEVER_MS, seat, startThree, type Ack } from './sites.ts'
@@ -62,3 +63,34 @@ test.each([
     expect(other.warnings).toEqual([expect.stringMatching(/cannot be read.*same option parser/)])
   },
 )
+
+test('a decoder that changes or refuses values does so for the clients of all servers', async () => {
+  const reviver = (key: string, value: unknown) => (key === 'id' ? 1n : value === '<' ? '&lt;' : value)
+  class Strict extends Decoder {
+    constructor() {
+      super({ maxAttachments: 2, reviver })
+    }
+  }
+  const { io, logs } = await startThree({ parser: { Encoder, Decoder: Strict } })
+  for (const value of [{ id: 1 }, [Buffer.of(1), Buffer.of(2), Buffer.of(3)]])
+    expect(() => io.emit('value', value)).toThrow(
+      expect.objectContaining({ code: 'ROLLCALL_INVALID_ARGUMENT' }),
+    )
+  io.to('nobody').emit('long', Array(750_000).fill('a'))
+  io.emit('value', '<')
+  expect(await logs()).toEqual(Array(3).fill([['value', '&lt;']]))
+})
+
+test('a packet for which the stack of another server is too short is logged there, and holds up no request', async () => {
+  class Shallow extends parser.Encoder {
+    override encode(): never {
+      throw new RangeError('Maximum call stack size exceeded')
+    }
+  }
+  const sender = await addSite(undefined, { parser })
+  const other = await addSite(sender, { parser: { ...parser, Encoder: Shallow } })
+  void other.io.of('/').adapter.addAll('socket', new Set(['socket']))
+  sender.io.emit('line', 1)
+  expect(await sender.io.timeout(NEVER_MS).emitWithAck('ask')).toEqual([])
+  expect(other.warnings).toEqual([expect.stringMatching(/cannot encode a packet of another server.*stack/)])
+})
