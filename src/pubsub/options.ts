@@ -9,7 +9,7 @@ export interface PubSubOptions {
   /**
    * Other members send only the topics to which this node subscribes. A new subscription then counts after `flush` or `whenReady`.
    *
-   * The node still gets all messages while it has over 16,384 topics, adds topics in over 40 turns of the event loop a second, or has
+   * The node still gets all messages while it has over about 15,000 topics, adds topics in over 40 turns of the event loop a second, or has
    * another subscribing pubsub of this name without the option.
    */
   readonly subscribedOnly?: boolean | undefined

@@ -5,6 +5,8 @@ import { asDifferences, bucketOf } from './buckets.ts'
 
 /** A hint with more would hold up the probes of a slow link. The receiver then wants all messages. */
 const MAX_BUCKETS = 16_384
+/** It sends hints again at so many. The distance keeps a number near the limit from causing a long hint in each round. */
+const RESUME_BUCKETS = 15_000
 /** Buckets without a topic are taken back once in this time, ms. A topic that returns sooner costs no hint. */
 const ROUND_MS = 1_000
 /** Each hint wakes every sender. Above so many in a round, it is cheaper to want all messages until the topics change less. */
@@ -116,7 +118,7 @@ export class TopicHints {
     if (!this.#isAboveLimits) {
       if (removed.length > 0) this.#tell(this.#hintOf([], removed))
     } else if (!isCalm) this.#beginRound()
-    else if (this.#topics.size <= MAX_BUCKETS / 2) {
+    else if (this.#topics.size <= RESUME_BUCKETS) {
       this.#isAboveLimits = false
       this.#tellWhole()
     }

@@ -338,3 +338,17 @@ it(
     expect(net.traffic.pubsub.messages).toBe(messages)
   }),
 )
+
+it(
+  'a member with 10,000 topics gets only those again after many quick subscriptions',
+  withPair(async (a, b, net) => {
+    for (const number of numbers(10_000)) subscribe(b, `user:${number}`)
+    for (const number of numbers(50)) {
+      subscribe(b, `quick:${number}`)
+      await net.run(10)
+    }
+    expect(await isSent(a, b, 'unheard')).toBe(true)
+    await net.run(5_000)
+    expect(await isSent(a, b, 'unheard')).toBe(false)
+  }),
+)
