@@ -42,7 +42,7 @@ services:
     <<: *proxy
     environment: { <<: *environment, ROLLCALL_NAME: proxy-b }
     ports: ['127.0.0.1:8081:8080']
-  # It pulls the levers. They end when it restarts, so leave it out of a rollout.
+  # It pulls the levers. After its restart, new nodes lack the earlier ones, so leave it out of a rollout.
   admin:
     <<: *proxy
     profiles: [admin]

@@ -25,6 +25,7 @@ import { printEvent, type LiveEvent } from '../console/output/event-line.ts'
 import { EXIT } from './exit.ts'
 import type { Exit } from './exit.ts'
 import type { Printer } from './printer.ts'
+import { reportOtherLevers } from './lever-report.ts'
 import { pullLevers, releaseLevers } from './pull-levers.ts'
 import { splitTargets, valuesOf, type CallNode } from './targets.ts'
 import { firstSignal } from '../base/stop/signals.ts'
@@ -85,7 +86,9 @@ export async function queryConsole(call: CallNode, query: ConsoleQuery, printer:
       return await printList(values as Instance[], printDrained, printer)
     case 'levers':
       if (query.all === true) return await printAllLevers(call, values as Lever[], printer)
-      return await printList(values as Lever[], printLevers, printer)
+      await printList(values as Lever[], printLevers, printer)
+      if (!printer.json) await reportOtherLevers(call, printer)
+      return EXIT.ok
     case 'lookup':
       return await printResult(call, args, first as LookupResult, printer)
     case 'metrics':
@@ -161,7 +164,12 @@ async function printAllLevers(call: CallNode, known: readonly Lever[], printer: 
   const rows = known.map(toLeverRow)
   const unknown: string[] = []
   for await (const value of call('doctor', {})) {
-    const { views, unanswered } = value as Examination
+    const {
+      views,
+      unanswered,
+      reportedLevers = [],
+    } = value as Pick<Examination, 'views' | 'unanswered'> & Partial<Examination>
+    rows.push(...reportedLevers.map(({ lever }) => toLeverRow(lever)))
     for (const { id, name, levers, omitted } of views.slice(1)) {
       rows.push(...levers.map((lever) => ({ ...lever, scope: 'node' as const, by: { id, name } })))
       if (omitted.levers > 0) unknown.push(name || id)

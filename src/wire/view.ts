@@ -107,6 +107,16 @@ export interface View {
   readonly services: readonly ViewedService[]
   /** The levers that act only on this node. */
   readonly levers: readonly ViewedLever[]
+  /** The levers with the scope `cluster` that it obeys. `spec` is JSON. Missing for a tracker without a registry, and in release 0.13. */
+  readonly clusterLevers?:
+    | readonly {
+        readonly id: string
+        readonly spec: string
+        readonly by: { readonly id: NodeId; readonly name: string }
+        readonly at: number
+        readonly leftMs: number
+      }[]
+    | undefined
   /** The nodes whose levers it obeys. Null for a tracker without a registry. Missing if there are over eight. */
   readonly administrators?: readonly NodeId[] | null
   /** What the node calls, the worst first. */
@@ -201,6 +211,17 @@ const timedView = objectOf<TimedView>({
     nodes: listOf(node),
     services: listOf(service),
     levers: listOf(objectOf<ViewedLever>({ id: text, effect: text, reason: text, leftMs: amount })),
+    clusterLevers: optional(
+      listOf(
+        objectOf({
+          id: text,
+          spec: text,
+          by: objectOf({ id: text, name: text }),
+          at: amount,
+          leftMs: amount,
+        }),
+      ),
+    ),
     administrators: optional(orNull(listOf(text, MAX_LISTED))),
     calls: listOf(called),
     omittedCalls: amount,
@@ -229,6 +250,7 @@ export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
       nodes: [],
       services: [],
       levers: [],
+      clusterLevers: view.clusterLevers && [],
       calls: [],
       pubsubs: NO_PUBSUBS,
       overdueHolds: view.overdueHolds && [],
@@ -249,6 +271,8 @@ export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
   }
   const neighbours = take(view.neighbours, 1 / 3)
   const levers = take(view.levers, 1 / 3)
+  const clusterLevers = view.clusterLevers && take(view.clusterLevers, 1 / 3)
+  const omittedClusterLevers = (view.clusterLevers?.length ?? 0) - (clusterLevers?.length ?? 0)
   const overdueHolds = view.overdueHolds && take(view.overdueHolds, 1 / 3)
   const names = take(told.names, 1 / 3)
   const losses = take(told.losses, 1 / 5)
@@ -264,7 +288,7 @@ export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
   const omitted = {
     nodes: view.omitted.nodes + view.nodes.length - nodes.length,
     services: view.omitted.services + view.services.length - services.length,
-    levers: view.omitted.levers + view.levers.length - levers.length,
+    levers: view.omitted.levers + view.levers.length - levers.length + omittedClusterLevers,
   }
   return new TextEncoder().encode(
     JSON.stringify({
@@ -275,6 +299,7 @@ export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
         nodes,
         services,
         levers,
+        clusterLevers,
         calls,
         omittedCalls,
         pubsubs,

@@ -1,4 +1,4 @@
-# It pulls the levers. They end when it restarts, so leave it out of a rollout.
+# It pulls the levers. After its restart, new nodes lack the earlier ones, so leave it out of a rollout.
 apiVersion: apps/v1
 # Unlike a Deployment, it never runs two pods with this identity.
 kind: StatefulSet

@@ -1,6 +1,6 @@
 import { FINDING_CODES } from '../../registry/operations/doctor/types.ts'
 import { jsonResponse, queryParameter, readOperation } from './operations.ts'
-import { count, flag, head, listOf, ms, object, oneOf, orNull, text } from './schemas.ts'
+import { count, flag, head, listOf, ms, object, oneOf, orNull, ref, text } from './schemas.ts'
 import type { Operation, Parameter } from './types.ts'
 
 const options = object({
@@ -77,6 +77,15 @@ const view = object(
     nodes: listOf(viewedNode),
     services: listOf(viewedService),
     levers: listOf(object({ id: text, effect: text, reason: text, leftMs: ms })),
+    clusterLevers: listOf(
+      object({
+        id: text,
+        spec: { ...text, description: 'JSON.' },
+        by: object({ id: text, name: text }),
+        at: ms,
+        leftMs: ms,
+      }),
+    ),
     administrators: orNull(listOf(text)),
     calls: listOf(
       object({
@@ -97,7 +106,7 @@ const view = object(
     clockOffsetMs: { type: 'number' },
     roundTripMs: ms,
   },
-  ['administrators', 'pubsubs', 'overdueHolds'],
+  ['clusterLevers', 'administrators', 'pubsubs', 'overdueHolds'],
 )
 
 const finding = object(
@@ -133,6 +142,7 @@ export const EXAMINE: Operation = readOperation(
         views: listOf(view),
         unanswered: listOf(object({ id: text, name: text, zone: orNull(text), reason: text, why: text })),
         findings: listOf(finding),
+        reportedLevers: listOf(object({ lever: ref('Lever'), nodes: listOf(text) })),
         confirmed: flag,
       }),
     ),

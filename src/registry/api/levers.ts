@@ -109,10 +109,9 @@ export type Lever = LeverSpec & {
  * Why a lever ended:
  * - `expired`: its time is over
  * - `released`: somebody released it
- * - `abandoned`: the node that pulled it has closed or restarted
  * - `disallowed`: the option `administrators` or `allow` no longer lists that node
  */
-export type LeverEndReason = 'expired' | 'released' | 'abandoned' | 'disallowed'
+export type LeverEndReason = 'expired' | 'released' | 'disallowed'
 
 /** A lever that acts on an instance. See `Instance.levers`. */
 export interface LeverMark {
@@ -123,7 +122,7 @@ export interface LeverMark {
   readonly shift?: { readonly of: 'version' | 'zone'; readonly percent: number }
 }
 
-/** The levers of a registry: temporary overrides for an incident. Each one ends by itself. */
+/** The levers of a registry: temporary overrides for an incident. Each one ends by itself, but not when its author stops. */
 export interface Levers {
   /**
    * Puts a lever in force. Inside a listener, it acts after the current event.
@@ -133,7 +132,8 @@ export interface Levers {
    */
   pull(spec: LeverSpec): Lever
   /**
-   * Ends a lever before its time, and returns it. Every administrator can release the levers of the others.
+   * Ends a lever before its time, and returns it. Every administrator can release the levers of the others, and those that only other
+   * nodes obey, as after its restart. It learns of those soon after its start, and with each `registry.examine`.
    *
    * Throws `ROLLCALL_LEVER_UNKNOWN` or `ROLLCALL_CLOSED`. Throws `ROLLCALL_LEVER_FORBIDDEN` for a lever of another
    * node, unless the option `administrators` lists this node.

@@ -21,7 +21,16 @@ export interface ViewSources {
 export function ownView(options: ResolvedTrackerOptions, sources: ViewSources): View {
   const { name, zone = null, transport } = options
   const { self, nodes, lateTicks } = sources.diagnostics
-  const { frozen, services, levers, omitted, administrators, calls, overdueHolds = [] } = sources.services
+  const {
+    frozen,
+    services,
+    levers,
+    clusterLevers,
+    omitted,
+    administrators,
+    calls,
+    overdueHolds = [],
+  } = sources.services
   const rows = nodes.map((node) => rowOf(node, sources.dials.get(node.id) ?? null))
   return {
     name,
@@ -37,6 +46,7 @@ export function ownView(options: ResolvedTrackerOptions, sources: ViewSources): 
     nodes: rows.sort((a, b) => rankOf(a) - rankOf(b)),
     services,
     levers,
+    ...(clusterLevers && { clusterLevers }),
     ...((administrators?.length ?? 0) <= MAX_LISTED && { administrators }),
     calls: calls.slice(0, MAX_CALL_ROWS),
     omittedCalls: Math.max(0, calls.length - MAX_CALL_ROWS),

@@ -53,7 +53,10 @@ export interface Survey {
 }
 
 /** The part of a view that the registry knows. `omitted`: number of further services. */
-export type ServicesView = Pick<View, 'frozen' | 'services' | 'levers' | 'calls' | 'overdueHolds'> & {
+export type ServicesView = Pick<
+  View,
+  'frozen' | 'services' | 'levers' | 'clusterLevers' | 'calls' | 'overdueHolds'
+> & {
   readonly omitted: number
   readonly administrators: readonly NodeId[] | null
 }

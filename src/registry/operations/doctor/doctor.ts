@@ -1,5 +1,7 @@
 import { RollcallError } from '../../../base/errors.ts'
-import type { Clock } from '../../../base/time/clock.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
+import { inBackground } from '../../../base/time/system.ts'
+import { OBEDIENCE_SURVEY_MS } from '../../api/obedience.ts'
 import type { RegistryNode } from '../../api/node.ts'
 import type { Tracker } from '../../../tracker/tracker.ts'
 import type { Survey } from '../../../tracker/views/types.ts'
@@ -12,6 +14,7 @@ import type { OutlierRules } from '../../balance/outlier.ts'
 import type { Blame } from '../../observers/blame/blame.ts'
 import type { Holds } from '../../holds/holds.ts'
 import type { LeverDesk } from '../levers/lever-desk.ts'
+import { reportOf } from '../levers/reports.ts'
 import { findProblems } from './findings.ts'
 import { overdueHolds } from './hold-checks.ts'
 import { Look, pauseMsOf, type Observation } from './look.ts'
@@ -72,6 +75,7 @@ export class Doctor {
   readonly #pubsub: RegistryNode['pubsub']
   readonly #index: ServiceIndex
   readonly #holds: DoctorParts['holds']
+  readonly #levers: LeverDesk
   readonly #lost: LostAddresses
   readonly #safeRollouts: boolean
   /** By timeout. Callers with the same timeout share one examination. */
@@ -92,6 +96,10 @@ export class Doctor {
           .list()
           .filter(({ scope }) => scope === 'node')
           .map(viewOfLever),
+        clusterLevers: levers
+          .list()
+          .filter(({ scope }) => scope === 'cluster')
+          .map(reportOf),
         administrators: [...levers.administrators],
       }),
     )
@@ -103,7 +111,16 @@ export class Doctor {
     this.#holds = holds
     this.#safeRollouts = outliers.safeRollouts
     this.#lost = new LostAddresses(parts)
-    this.close = this.#lost.followNodes()
+    this.#levers = levers
+    const unfollow = this.#lost.followNodes()
+    let firstLook: Timer | undefined
+    tracker.once('node_up', () => {
+      firstLook = inBackground(clock).setTimer(() => void this.#lookForLevers(), pauseMsOf(views.periods))
+    })
+    this.close = () => {
+      unfollow()
+      firstLook?.cancel()
+    }
   }
 
   /** See `Registry.examine`. */
@@ -120,6 +137,12 @@ export class Doctor {
       return freeze(pubsubsOf(look, this.#tracker.nodes(), (node) => this.#pubsub.endsOf(node)))
     })
     return name === undefined ? all : Object.freeze(all.filter((pubsub) => pubsub.name === name))
+  }
+
+  /** An administrator may have restarted. It can release its earlier levers by their ids alone, but returns only those that it knows. */
+  async #lookForLevers(): Promise<void> {
+    if (this.#tracker.closed || !this.#levers.administrators.has(this.#tracker.id)) return
+    this.#levers.noteReports((await this.#views.survey(OBEDIENCE_SURVEY_MS)).views)
   }
 
   /** Joins the run with the same timeout, or starts one. `share`: the part of the default timeout that a run needs. */
@@ -177,7 +200,16 @@ export class Doctor {
     }
     const tookMs = Math.round(timeoutMs - leftMs())
     const confirmed = canRepeat || !isSuspect
-    return freeze({ at, by: { id, name }, tookMs, ...withLabels(survey), findings, confirmed })
+    const reportedLevers = this.#levers.noteReports(survey.views)
+    return freeze({
+      at,
+      by: { id, name },
+      tookMs,
+      ...withLabels(survey),
+      findings,
+      reportedLevers,
+      confirmed,
+    })
   }
 
   async #survey(timeoutMs: number): Promise<Observation> {

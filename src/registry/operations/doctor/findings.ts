@@ -1,5 +1,6 @@
 import { CALL_CHECKS } from './call-checks.ts'
 import { HOLD_CHECKS } from './hold-checks.ts'
+import { LEVER_CHECKS } from './lever-checks.ts'
 import { LINK_CHECKS } from './link-checks.ts'
 import { Look, type Observation } from './look.ts'
 import { NODE_CHECKS } from './node-checks.ts'
@@ -18,6 +19,7 @@ const CHECKS = [
   ...CALL_CHECKS,
   ...PUBSUB_CHECKS,
   ...HOLD_CHECKS,
+  ...LEVER_CHECKS,
 ]
 const SEVERITIES: readonly Severity[] = ['critical', 'warning', 'info']
 /** A silent node may be the cause of the other findings of its severity. */

@@ -1,3 +1,4 @@
+import type { Lever } from '../../api/levers.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { ExaminedNode, UnansweredNode, ViewedPubSubs } from '../../../tracker/views/types.ts'
 
@@ -82,6 +83,8 @@ export const FINDING_CODES = [
   'pubsub-losses',
   /** Severity: warning. A hold is still open 5 s after its signal aborted. */
   'hold-overdue',
+  /** Severity: warning. Some nodes lack a lever that others obey. */
+  'lever-missing',
   /** Severity: warning. The lookups of a node are frozen. */
   'node-frozen',
   /** Severity: warning. One of a node's last 64 ticks was at least 1 s late. */
@@ -138,6 +141,8 @@ export interface Examination {
   readonly unanswered: readonly UnansweredNode[]
   /** The gravest first. At most 20 of one code. */
   readonly findings: readonly Finding[]
+  /** The levers with the scope `cluster` that other nodes say they obey, and the asking node does not. Nothing proves these reports. */
+  readonly reportedLevers: readonly { readonly lever: Lever; readonly nodes: readonly NodeId[] }[]
   /** False if `timeoutMs` was too short to ask twice. Then a finding may be a change that is still on its way. */
   readonly confirmed: boolean
 }

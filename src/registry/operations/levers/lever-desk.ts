@@ -15,7 +15,9 @@ import type { AuditTrail } from '../../observers/audit-trail.ts'
 import type { Outlet } from '../../observers/outlet.ts'
 import type { Line } from '../../stages/line.ts'
 import type { Journal } from '../journal/journal.ts'
-import { LEVER_ID } from './order-entry.ts'
+import { LEVER_ID, LEVER_TOPIC } from './order-entry.ts'
+import { reportedLevers, type ReportedLever } from './reports.ts'
+import type { ExaminedNode } from '../../../tracker/views/types.ts'
 import type { Overlay } from './overlay.ts'
 
 export interface LeverDeskParts extends Pick<RegistryNode, 'tracker' | 'clock' | 'nodeInfo'> {
@@ -37,6 +39,7 @@ export class LeverDesk implements Levers {
   readonly #own: OwnOrders
   readonly #peers: PeerOrders
   #administrators: ReadonlySet<NodeId>
+  #reported: readonly ReportedLever[] = []
   #rejected = 0
   #lastAt = -1
 
@@ -127,6 +130,15 @@ export class LeverDesk implements Levers {
     return this.#book.list()
   }
 
+  /** Returns the levers that only other nodes obey. They never come into force here, but `release` knows them from now on. */
+  noteReports(views: readonly ExaminedNode[]): readonly ReportedLever[] {
+    const isNews = (id: string): boolean => this.#book.get(id) === undefined && !this.#own.has(id)
+    this.#reported = reportedLevers(views, this.#parts.clock.wallNow()).filter(({ lever }) =>
+      isNews(lever.id),
+    )
+    return this.#reported
+  }
+
   get administrators(): ReadonlySet<NodeId> {
     return this.#administrators
   }
@@ -151,19 +163,19 @@ export class LeverDesk implements Levers {
     })
   }
 
-  /**
-   * A node that was cut off may still obey a lever that has ended here. If its author is gone, only a release by
-   * another administrator ends it there.
-   */
+  /** Other nodes may still obey a lever that this one lacks: they have missed its release, or its author has stopped. */
   #releaseElsewhere(id: string): Lever {
-    const { tracker, nodeInfo } = this.#parts
+    const { tracker } = this.#parts
     const ended = this.#book.endedEarly(id)
-    const isOrphan = ended?.scope === 'cluster' && nodeInfo(ended.by.id)?.status !== 'up'
+    const isOrphan = ended?.scope === 'cluster' && tracker.getByKey(LEVER_TOPIC, id).length === 0
+    const known = isOrphan ? ended : this.#reported.find(({ lever }) => lever.id === id)?.lever
     const isUnseen =
       ended === undefined && typeof id === 'string' && LEVER_ID.test(id) && !this.#book.isBarred(id)
-    const isTold = (isOrphan || isUnseen) && this.#administrators.has(tracker.id) && !this.#own.has(id)
-    if (isTold) this.#own.publishRelease(id, ended?.leftMs ?? MAX_LEVER_MS)
-    if (isTold && isOrphan) return ended
+    const isTold =
+      (known !== undefined || isUnseen) && this.#administrators.has(tracker.id) && !this.#own.has(id)
+    // The time in a report may be wrong.
+    if (isTold) this.#own.publishRelease(id, isOrphan ? ended.leftMs : MAX_LEVER_MS)
+    if (isTold && known !== undefined) return known
     const others = isTold ? ' on this node. Nodes that still have it are told to end it' : ''
     throw new RollcallError(
       'ROLLCALL_LEVER_UNKNOWN',
@@ -199,7 +211,10 @@ export class LeverDesk implements Levers {
 
   #ended(lever: Lever, reason: LeverEndReason, by: LeverAuthor): void {
     const { tracker, log, audit, journal, outlet } = this.#parts
-    if (lever.by.id === tracker.id) this.#own.withdraw(lever.id, reason)
+    if (lever.by.id === tracker.id && lever.scope === 'cluster') {
+      if (reason === 'released') this.#own.publishRelease(lever.id, lever.leftMs)
+      else this.#own.withdraw(lever.id, reason)
+    }
     journal.leverChanged(lever, by, reason)
     this.apply(() => {
       log.leverEnded(lever, reason, by)

@@ -30,7 +30,7 @@ export const newNonce = (): string => Buffer.from(crypto.getRandomValues(new Uin
 /** What an entry of the topic says. */
 export type OrderEntry =
   | { readonly kind: 'order'; readonly spec: CheckedSpec; readonly at: number; readonly leftMs: number }
-  /** The lever of another administrator must end. */
+  /** The lever must end, whoever has pulled it. */
   | { readonly kind: 'release' }
 
 /** The meta of an order with `leftMs` to go. */
@@ -40,14 +40,16 @@ export const orderMeta = ({ spec, at }: Order, leftMs: number): Json => ({
   leftMs,
 })
 
-/** The meta that ends the lever of another administrator. */
 export const RELEASE_META = { released: true } as const
+
+export const isRelease = ({ meta }: Pick<Entry<Json>, 'meta'>): boolean =>
+  isRecord(meta) && meta['released'] === true
 
 /** Checks an entry of a peer. Returns what it says, or the rule that it breaks as text. */
 export function readOrderEntry({ key, meta }: Entry<Json>): OrderEntry | string {
   if (!LEVER_ID.test(key)) return 'its id must be 8 hexadecimal digits'
   if (!isRecord(meta)) return `its meta is ${printValue(meta)}: must be an object`
-  if (meta['released'] === true) return { kind: 'release' }
+  if (isRelease({ meta })) return { kind: 'release' }
   const { at, leftMs } = meta
   const spec = readSpec(meta['spec'])
   if (typeof spec === 'string') return spec

@@ -32,11 +32,13 @@ export class OwnOrders {
   }
 
   /**
-   * Publishes that the lever of another node has ended. The entry stays as long as that lever could last anywhere.
-   * Throws as `tracker.track`.
+   * Publishes that a lever has ended, in place of its order if it is one of this node. The entry stays as long as that lever could
+   * last anywhere. For the lever of another node, it throws as `tracker.track`.
    */
   publishRelease(id: string, leftMs: number): void {
-    this.#tracker.track(this.#monitor, LEVER_TOPIC, id, RELEASE_META)
+    this.#timers.get(id)?.cancel()
+    if (this.has(id)) this.#tracker.update(this.#monitor, LEVER_TOPIC, id, RELEASE_META, { urgent: true })
+    else this.#tracker.track(this.#monitor, LEVER_TOPIC, id, RELEASE_META)
     this.#tracker.flush()
     this.#after(leftMs + 2 * REFRESH_MS, id, () => this.withdraw(id, 'expired'))
     this.#releases.set(id, true)

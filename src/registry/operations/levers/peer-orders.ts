@@ -3,12 +3,13 @@ import type { Json } from '../../../core/json.ts'
 import type { Random } from '../../../base/time/clock.ts'
 import type { RegistryNode } from '../../api/node.ts'
 import type { Diff, DownReason, NodeInfo } from '../../../tracker/types.ts'
+import { NODE_TOPIC } from '../../../tracker/membership/node-entry.ts'
 import { printValue } from '../../../base/validation.ts'
 import type { RejectedLever } from '../../api/events.ts'
 import { Answers } from './answers.ts'
 import { Challenges } from './challenges.ts'
 import type { Order, OrderBook } from './order-book.ts'
-import { LEVER_TOPIC, readOrderEntry } from './order-entry.ts'
+import { isRelease, LEVER_TOPIC, readOrderEntry } from './order-entry.ts'
 import { MAX_LEVERS } from './spec.ts'
 import type { LeverAuthor, LeverEndReason } from '../../api/levers.ts'
 
@@ -17,13 +18,6 @@ import type { LeverAuthor, LeverEndReason } from '../../api/levers.ts'
  * ms before it freezes. Otherwise it would keep an empty view. A join of 100,000 entries takes 2 s.
  */
 const CATCH_UP_MS = 5_000
-
-/** A node that is down for another reason may only be cut off, so its orders stay (L5). */
-const ENDS: Partial<Record<DownReason, LeverEndReason>> = {
-  left: 'abandoned',
-  replaced: 'abandoned',
-  disallowed: 'disallowed',
-}
 
 /** A new order that waits for its confirmation (L6). Times are ms on the monotonic clock of this node. */
 interface Unconfirmed {
@@ -67,15 +61,15 @@ export class PeerOrders {
       this.#readNonces(diff)
     }
     const onUp = ({ node }: { readonly node: NodeInfo }): void => this.#compare(node.id, CATCH_UP_MS)
+    // A node that is down for another reason may have stopped, or be cut off. Its orders stay (L5).
     const onDown = ({ node, reason }: { readonly node: NodeInfo; readonly reason: DownReason }): void => {
-      const end = ENDS[reason]
-      if (end !== undefined) this.#endAll(node.id, end)
+      if (reason === 'disallowed') this.#endAll(node.id)
     }
     tracker.on('diff', onDiff).on('node_up', onUp).on('node_down', onDown).on('node_dead', onDown)
     this.#detach = () =>
       void tracker.off('diff', onDiff).off('node_up', onUp).off('node_down', onDown).off('node_dead', onDown)
     const entries = tracker.list(LEVER_TOPIC)
-    for (const entry of entries) this.#checkAuthor(entry)
+    for (const entry of entries) this.#checkAuthor(entry, true)
     for (const node of new Set(entries.map((entry) => entry.node))) this.#compare(node, CATCH_UP_MS)
   }
 
@@ -90,14 +84,15 @@ export class PeerOrders {
     this.#read = new WeakSet()
     for (const node of nodes) {
       if (this.#ports.isAdministrator(node)) this.#compare(node, 0)
-      else this.#endAll(node, 'disallowed')
+      else this.#endAll(node)
     }
   }
 
   #receive({ node, joins, leaves, updates, reason, reasons }: Diff): void {
     if (reason !== undefined) return
     const joined = joins.filter(isOrder)
-    for (const entry of joined) this.#checkAuthor(entry)
+    const comesUp = joined.length > 0 && joins.some(({ topic }) => topic === NODE_TOPIC)
+    for (const entry of joined) this.#checkAuthor(entry, comesUp)
     if (!this.#obeys(node)) return
     const left = leaves.filter(isOrder)
     for (const { key, ref } of left) if (reasons?.get(ref) === 'expired') this.#end(node, key, 'expired')
@@ -138,14 +133,14 @@ export class PeerOrders {
       book.bar(entry.key)
       this.#reject(entry, 'ROLLCALL_LEVER_INVALID', fault)
     }
-    const present = new Set(entries.map(({ key }) => key))
+    const orders = new Set(entries.flatMap((entry) => (isRelease(entry) ? [] : entry.key)))
+    const released = new Set(entries.filter(isRelease).map(({ key }) => key))
     // New orders first, so that no lookup falls between a lever and its successor.
     for (const id of book.idsOf(node)) {
-      if (present.has(id)) continue
-      // The order is gone. Within the same incarnation, its author has released it. Otherwise the author has restarted
-      // and lost its orders, and this node may never have seen it go down.
-      const reason = book.incarnationOf(id) === info.incarnation ? 'released' : 'abandoned'
-      this.#challenges.afterwards(node, () => this.#end(node, id, reason))
+      // An author that has restarted has lost its orders, and has not released them.
+      const isWithdrawn = !orders.has(id) && book.incarnationOf(id) === info.incarnation
+      if (isWithdrawn || released.has(id))
+        this.#challenges.afterwards(node, () => this.#end(node, id, 'released'))
     }
   }
 
@@ -158,7 +153,8 @@ export class PeerOrders {
     const known = book.get(id)
     if (read.kind === 'release') {
       book.bar(id)
-      if (known?.scope === 'cluster') book.end(id, 'released', by)
+      // `#compare` ends the levers of this administrator itself.
+      if (known?.scope === 'cluster' && known.by.id !== node) book.end(id, 'released', by)
       return undefined
     }
     // The entry says how much time was left when its author wrote it. That was before the author was last heard, so at
@@ -202,14 +198,16 @@ export class PeerOrders {
     if (book.get(id)?.by.id === node) book.end(id, reason)
   }
 
-  #endAll(node: NodeId, reason: LeverEndReason): void {
+  #endAll(node: NodeId): void {
     const { book } = this.#ports
-    for (const id of book.idsOf(node)) if (book.get(id)?.scope === 'cluster') book.end(id, reason)
+    for (const id of book.idsOf(node)) if (book.get(id)?.scope === 'cluster') book.end(id, 'disallowed')
   }
 
-  #checkAuthor(entry: Entry<Json>): void {
-    const { tracker, isAdministrator } = this.#ports
+  /** @param isOld - a release stays for up to a day, and means nothing to a node that has never had its lever */
+  #checkAuthor(entry: Entry<Json>, isOld: boolean): void {
+    const { tracker, book, isAdministrator } = this.#ports
     if (entry.node === tracker.id || isAdministrator(entry.node)) return
+    if (isOld && isRelease(entry) && book.get(entry.key) === undefined) return
     this.#reject(entry, 'ROLLCALL_LEVER_FORBIDDEN', 'the option administrators does not list its node')
   }
 

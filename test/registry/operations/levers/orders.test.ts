@@ -243,14 +243,14 @@ describe('L5: the administrator goes away', () => {
   test.each([
     ['closes', ({ net, admin }: LeverCluster) => net.settle(admin.close())],
     ['restarts', ({ admin }: LeverCluster) => admin.restart()],
-  ])('it %s: the lever ends', async (_, end) => {
+  ])('it %s: the lever stays', async (_, end) => {
     await withCluster(async (nodes) => {
       const { net, admin, caller } = nodes
       pull(admin, FREEZE)
       await net.run(TOLD_MS)
       await end(nodes)
       await net.run(5 * TOLD_MS)
-      expect([caller.registry.frozen, endings(caller)]).toEqual([false, ['abandoned']])
+      expect([caller.registry.frozen, endings(caller)]).toEqual([true, []])
     })
   })
 

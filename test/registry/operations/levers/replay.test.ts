@@ -68,7 +68,10 @@ test.each([
         answerWrite(nonce),
       ]),
   ],
-  ['a restart of its author', () => beatOf('b', { incarnation: 2_000, to: 1, writes: [NODE] })],
+  [
+    'a release by its restarted author',
+    () => beatOf('b', { incarnation: 2_000, to: 2, writes: [NODE, { ...ORDER, meta: { released: true } }] }),
+  ],
 ])('J2 J4: a signed order that is sent again after %s moves nothing', async (_, end) => {
   const { deliver, nonce } = await start()
   const answer = answerOf('b', nonce)

@@ -1,0 +1,41 @@
+import type { NodeId } from '../../../core/frame.ts'
+import type { ExaminedNode, View } from '../../../tracker/views/types.ts'
+import type { Lever } from '../../api/levers.ts'
+import type { Examination } from '../doctor/types.ts'
+import { LEVER_ID } from './order-entry.ts'
+import { readSpec } from './spec.ts'
+
+type Report = NonNullable<View['clusterLevers']>[number]
+export type ReportedLever = Examination['reportedLevers'][number]
+
+/** What a view tells of a lever with the scope `cluster`. */
+export const reportOf = ({ id, by, at, leftMs, until: _, ...spec }: Lever): Report => ({
+  id,
+  spec: JSON.stringify(spec),
+  by,
+  at,
+  leftMs,
+})
+
+/** The valid levers in these views, oldest first. Any member could have invented one. */
+export function reportedLevers(views: readonly ExaminedNode[], wallNow: number): ReportedLever[] {
+  const found = new Map<string, { readonly lever: Lever; readonly nodes: NodeId[] }>()
+  for (const view of views) {
+    for (const report of view.clusterLevers ?? []) {
+      const lever = found.get(report.id)?.lever ?? leverOf(report, wallNow)
+      if (lever !== undefined) found.getOrInsert(report.id, { lever, nodes: [] }).nodes.push(view.id)
+    }
+  }
+  return [...found.values()].sort((a, b) => a.lever.at - b.lever.at)
+}
+
+function leverOf({ id, spec: text, by, at, leftMs }: Report, wallNow: number): Lever | undefined {
+  let spec
+  try {
+    spec = readSpec(JSON.parse(text))
+  } catch {
+    return undefined
+  }
+  if (typeof spec === 'string' || spec.scope !== 'cluster' || !LEVER_ID.test(id)) return undefined
+  return Object.freeze({ id, ...spec, by, at, leftMs, until: wallNow + leftMs })
+}
