@@ -6,8 +6,8 @@ import { isError } from './realms.ts'
 const MAX_CAUSES = 20
 
 /**
- * Copies an error of the program for a log. The copy has the name, the message and the stack, with hidden passwords. Its `cause`
- * and the `errors` of an `AggregateError` are such copies too. It has no other field, because the errors of HTTP clients and
+ * Copies an error of the program for a log. The copy has the name, the message and the stack, with hidden passwords. Its `cause`,
+ * the `errors` of an `AggregateError` and the two errors of a `SuppressedError` are such copies too. It has no other field, because the errors of HTTP clients and
  * database drivers hold whole requests and their credentials.
  */
 export function maskedError(error: Error, budget = { causes: MAX_CAUSES }): Error {
@@ -32,6 +32,9 @@ export function maskedError(error: Error, budget = { causes: MAX_CAUSES }): Erro
   if (cause !== undefined) set('cause', cause)
   const errors = fieldOf(error, 'errors')
   if (Array.isArray(errors)) set('errors', copiesOf(errors))
+  // A logger that does not know these two fields shows them only if they are enumerable.
+  for (const field of fieldOf(error, 'suppressed') === undefined ? [] : ['error', 'suppressed'])
+    for (const inner of copiesOf([fieldOf(error, field)])) Reflect.set(copy, field, inner)
   return copy
 }
 

@@ -4,7 +4,7 @@ import { readMoment } from '../console/moment.ts'
 import type { CommandName } from '../console/server/remote-commands.ts'
 import type { LookupOptions } from '../registry/api/lookups.ts'
 import { systemClock } from '../base/time/system.ts'
-import { eachValue } from './flags.ts'
+import { eachValue, readMs } from './flags.ts'
 import type { ConsoleQuery } from './query-console.ts'
 
 /** Adds a command. `details` are further lines of its help text. */
@@ -165,10 +165,4 @@ function readCount(text: string): number {
   const count = Number(text)
   if (Number.isSafeInteger(count) && count >= 1) return count
   throw new InvalidArgumentError('It must be a whole number, at least 1.')
-}
-
-function readMs(text: string): number {
-  const ms = Number(text)
-  if (text.trim() !== '' && Number.isFinite(ms) && ms >= 0) return ms
-  throw new InvalidArgumentError('It must be a number of ms, at least 0.')
 }

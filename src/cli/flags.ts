@@ -33,3 +33,9 @@ export function checkRepeatedFlags(command: Command, given = new Map<string, unk
   }
   for (const each of command.commands) checkRepeatedFlags(each, given)
 }
+
+export function readMs(text: string): number {
+  const ms = Number(text)
+  if (text.trim() !== '' && Number.isFinite(ms) && ms >= 0) return ms
+  throw new InvalidArgumentError('It must be a number of ms, at least 0.')
+}

@@ -30,13 +30,16 @@ export function serverFor({ tracker, local }: Registry, host: string | undefined
   if (isOnAllInterfaces) return serverAt(undefined)
   const hosts = hostsIn(tracker.addresses)
   const first = listenHosts.find((each) => !isLoopback(each))
-  if (first !== undefined) {
-    // `advertise` may name another interface of this machine, and callers then go there.
-    const advertised = interfaceAddresses().filter((address) => hosts.includes(address))
-    return serverAtEach(first, [...LOOPBACK, ...listenHosts, ...advertised])
-  }
-  if (!hosts.every(isLoopback)) return serverAt(undefined)
-  return serverAt(hosts.find((each) => isIP(each) !== 0) ?? '127.0.0.1')
+  if (first === undefined && hosts.every(isLoopback))
+    return serverAt(hosts.find((each) => isIP(each) !== 0) ?? '127.0.0.1')
+  // `advertise` may name another interface of this machine, and callers then go there.
+  return serverAtEach(first ?? '127.0.0.1', [...LOOPBACK, ...listenHosts], hosts)
+}
+
+/** A name that does not resolve here may be meant for other machines, and leads to none of its addresses. */
+async function ownAddressesAmong(hosts: readonly string[]): Promise<string[]> {
+  const found = await Promise.all(hosts.map((host) => lookup(host, { all: true }).catch(() => [])))
+  return interfaceAddresses().filter((own) => found.flat().some(({ address }) => address === own))
 }
 
 /** Without `host`, on all interfaces. */
@@ -45,14 +48,18 @@ function serverAt(host: string | undefined): Unbound {
   return { server, listen: (port) => bind(server, host, port, port === 0) }
 }
 
-/** A socket listens at one address or at all. So the server listens at `host`, and each of `others` gets a socket with the same port. */
-function serverAtEach(host: string, others: readonly string[]): Unbound {
+/** A socket listens at one address or at all. So the server listens at `host`, and the other addresses get a socket with the same port. */
+function serverAtEach(host: string, others: readonly string[], advertised: readonly string[]): Unbound {
   const listeners: Listener[] = []
   const server = adoptingServer(() => closeAll(listeners.splice(0)))
   markAsReachedLikeNode(server)
 
   async function bindAll(wanted: number): Promise<void> {
-    const [main, ...further] = await distinctAddresses([host, ...others])
+    const [main, ...further] = await distinctAddresses([
+      host,
+      ...others,
+      ...(await ownAddressesAmong(advertised)),
+    ])
     let port = wanted
     for (const address of further) {
       // The options of `node:http`. Only the server itself keeps the process running, so that its `unref` works.

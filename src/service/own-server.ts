@@ -38,7 +38,7 @@ export async function startServer(
   probes: Probes | undefined,
   { server, listen }: Unbound,
   port: number,
-  timeoutMs: () => number,
+  timeoutMs: (path: string) => number,
 ): Promise<OwnServer> {
   const handlers = new RunningHandlers()
   server.on('request', (request, response) => {

@@ -5,7 +5,7 @@ import { checkRegistry } from '../base/checks.ts'
 import { argumentError } from '../base/validation.ts'
 import type { ServiceSpec } from '../registry/api/types.ts'
 import { defineWithin } from '../registry/definition/definition.ts'
-import { longestTimeoutMs } from '../registry/registration/drain-options.ts'
+import { timeoutOfRequest } from '../registry/registration/drain-options.ts'
 import { isGrpcServer, type GrpcServer } from '../registry/registration/grpc-server.ts'
 import type { RegistrationHandle } from '../registry/registration/handle.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -82,7 +82,7 @@ export async function serve<Metadata extends object>(
         probeRoutes ? probes : undefined,
         simulated ?? serverFor(registry, host),
         port,
-        () => longestTimeoutMs(registration === undefined ? [] : [registration]),
+        (path) => timeoutOfRequest(registration === undefined ? [] : [registration], path),
       )
     : { server: handler, close: (): void => undefined }
   if (!isOwn && !isGrpcServer(server) && server.listening) noteService(server, service.name)

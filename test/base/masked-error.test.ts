@@ -50,3 +50,9 @@ test('a warning of the process keeps the code of rollcall, and has no password',
   ])
   expect(printed(warn.mock.calls)).not.toContain('hunter2')
 })
+
+test('the copy of a SuppressedError has masked copies of both errors, which inspect shows', () => {
+  const text = inspect(maskedError(new SuppressedError(new Error('rollback failed'), refused())))
+  expect(text).toMatch(/rollback failed[^]*redis:\/\/app:\*\*\*@cache/)
+  expect(text).not.toContain('hunter2')
+})

@@ -80,6 +80,7 @@ const BUDGETS: Readonly<Record<string, number>> = {
   'docs/decisions/0013-ages.md': 400,
   'docs/decisions/0014-sockets-for-messages.md': 250,
   'docs/decisions/0015-overload-never-throws.md': 100,
+  'docs/decisions/0016-length-of-a-stop.md': 100,
   'docs/decisions/index.md': 200,
 }
 

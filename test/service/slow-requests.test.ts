@@ -67,7 +67,21 @@ describe('a stop with the default graceMs', () => {
     })
   })
 
-  test('takes the timeoutMs of a function', async () => {
+  test.each([
+    [5_000, 7_000],
+    [12_000, 12_000],
+  ])(
+    'waits for a function with a timeoutMs of %i until %i ms, whatever others have',
+    async (timeoutMs, afterAt) => {
+      const declared = {
+        timeoutMs: 20_000,
+        functions: { '0/0': { timeoutMs }, 'export/0': { timeoutMs: 60_000 } },
+      }
+      expect(await play({ declared, answers: [hangs] })).toMatchObject({ results: ['cut'], afterAt })
+    },
+  )
+
+  test('takes the longest timeoutMs of the functions if the path names none', async () => {
     const declared = { functions: { 'make/0': { timeoutMs: 15_000 } } }
     expect(await play({ declared, answers: [answersAfter(12_000)] })).toMatchObject({ results: ['done'] })
   })

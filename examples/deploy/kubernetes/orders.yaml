@@ -13,7 +13,7 @@ spec:
     metadata:
       labels: { app: orders, rollcall: member }
     spec:
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: 40 # a stop takes up to 37 s
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true

@@ -13,7 +13,7 @@ spec:
     metadata:
       labels: { app: proxy, rollcall: member }
     spec:
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: 45 # 5 s of preStop, and up to 37 s for a stop
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true

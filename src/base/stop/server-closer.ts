@@ -1,5 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Http2ServerResponse, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
+import type {
+  Http2ServerResponse,
+  IncomingHttpHeaders,
+  ServerHttp2Session,
+  ServerHttp2Stream,
+} from 'node:http2'
 import type { Server, Socket } from 'node:net'
 import { outsideRequests } from '../context.ts'
 import type { Clock, Timer } from '../time/clock.ts'
@@ -42,8 +47,8 @@ interface CloserHooks {
   /** Default: the system clock. */
   readonly clock?: Clock
   readonly onClose?: () => void
-  /** How long the callers of this server wait for a response, ms. Default 0. */
-  readonly timeoutMs?: () => number
+  /** How long the caller of a path waits for a response, ms. Default 0. */
+  readonly timeoutMs?: (path: string) => number
   /** Saves a second listener on each response, where Node warns of the eleventh. */
   readonly onResponseClose?: (response: ServerResponse) => void
   /** For a `finish` without a deadline: how long an ended response may take to be sent. Undefined while there is no limit. */
@@ -135,7 +140,7 @@ export class ServerCloser implements Participant {
   }
 
   awaitedMs(): number {
-    const timeoutMs = this.#hooks.timeoutMs?.() ?? 0
+    const { timeoutMs = (): number => 0 } = this.#hooks
     return [this.#streams, ...this.#connections.values().map(({ responses }) => responses)]
       .flatMap((callers) => [...callers.values()])
       .reduce((most, caller) => Math.max(most, caller.leftMs(timeoutMs)), 0)
@@ -256,7 +261,7 @@ export class ServerCloser implements Participant {
     if (this.#phase !== 'open') askToClose(response)
     const { socket } = request
     const connection = this.#track(socket)
-    connection.responses.set(response, new WaitingCaller(this.#clock, request, response))
+    connection.responses.set(response, new WaitingCaller(this.#clock, request.url, request, response))
     response.on('close', () => {
       connection.responses.delete(response)
       if (response.req.complete) connection.idleAtBytes = socket.bytesRead
@@ -269,8 +274,8 @@ export class ServerCloser implements Participant {
     else session.close()
   }
 
-  readonly #onStream = (stream: ServerHttp2Stream): void => {
-    this.#streams.set(stream, new WaitingCaller(this.#clock, stream, stream))
+  readonly #onStream = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void => {
+    this.#streams.set(stream, new WaitingCaller(this.#clock, headers[':path'], stream, stream))
     stream.on('close', () => this.#streams.delete(stream))
     // This is a proxy, which passes the property on to the socket.
     const socket = stream.session?.socket

@@ -10,6 +10,8 @@ export const COUNTS_BYTES = !('bun' in process.versions)
 /** The caller of one open request, as the server sees it. */
 export class WaitingCaller {
   readonly #clock: Clock
+  /** As it arrived. A router may change `request.url`. */
+  readonly #path: string
   readonly #response: ServerResponse | ServerHttp2Stream
   /** Undefined with HTTP/2. */
   readonly #socket: Socket | undefined
@@ -22,10 +24,12 @@ export class WaitingCaller {
   /** With HTTP/2, the stream is both the request and the response. */
   constructor(
     clock: Clock,
+    path: string | undefined,
     request: IncomingMessage | ServerHttp2Stream,
     response: ServerResponse | ServerHttp2Stream,
   ) {
     this.#clock = clock
+    this.#path = path ?? ''
     this.#response = response
     this.#socket = 'socket' in request ? request.socket : undefined
     this.#bytesBefore = this.#socket?.bytesWritten ?? 0
@@ -41,10 +45,10 @@ export class WaitingCaller {
    * How much longer it waits for a response, ms. It is 0 or less once the response has begun. The exception is a request that an
    * earlier call found unanswered, and that has got its whole response since: sending that may take the rest of the time.
    */
-  leftMs(timeoutMs: number): number {
+  leftMs(timeoutMs: (path: string) => number): number {
     if (!this.#hasResponse) this.#wasUnanswered = true
     else if (!this.#wasUnanswered || !this.#response.writableEnded) return 0
-    return this.#since + timeoutMs - this.#clock.now()
+    return this.#since + timeoutMs(this.#path) - this.#clock.now()
   }
 
   get #hasResponse(): boolean {

@@ -1,5 +1,6 @@
 import type { CallOptions, Instance } from '../../registry/api/types.ts'
 import { NOTHING } from '../../registry/definition/definition.ts'
+import { functionOfPath } from '../../registry/definition/function-of-path.ts'
 import type { CallPlan } from './options.ts'
 
 /** An instance, or a definition. */
@@ -20,15 +21,3 @@ function declaredFor(plan: CallPlan, path: string, declaration: Declaration): Ca
 /** The time of all attempts and pauses, ms. */
 export const totalMs = ({ timeoutMs, retry: { limit, afterMs } }: CallOptions): number =>
   timeoutMs + limit * (afterMs + timeoutMs)
-
-/**
- * The function that a path stands for: its first segment below `basePath`, and the number of the others. `/items/7` is `items/1`.
- * Empty for a path outside `basePath`.
- */
-export function functionOfPath(whole: string, basePath = ''): string {
-  if (basePath !== '' && !whole.startsWith(`${basePath}/`)) return ''
-  const path = whole.slice(basePath.length)
-  const query = path.indexOf('?')
-  const [name = '', ...others] = path.slice(1, query < 0 ? path.length : query).split('/')
-  return `${name}/${others.length - (others.at(-1) === '' ? 1 : 0)}`
-}

@@ -1,8 +1,9 @@
 import type { Dispatcher } from 'undici'
-import { isError } from '../../base/realms.ts'
+import { hasTag, isError } from '../../base/realms.ts'
 import { checkOptions } from '../../base/validation.ts'
 import type { Registry } from '../../registry/registry.ts'
 import { Caller } from './caller.ts'
+import type { HttpRequest } from './exchange.ts'
 import { modernHandler } from './legacy-handler.ts'
 import { followsOwner, DEFAULT_DOMAIN, planOf, REQUEST_FIELDS, resolveFetchOptions } from './options.ts'
 import type { CallPlan, FetchOptions, RequestOptions } from './options.ts'
@@ -18,7 +19,7 @@ import { undici } from './undici-api.ts'
  * Other URLs go to the global dispatcher of that moment, so they take the same proxy as with `fetch`. If the global one is this one,
  * also through `compose`, they go to the dispatcher that was global when this one was created, so keep that one open. The same holds
  * for a wrapper that becomes global later, such as a `RetryAgent`, because it may contain this one. So set a wrapper around a proxy
- * before you call this function.
+ * before you call this function. If the earlier global one is of rollcall too, also in a `RetryAgent`, it is left out.
  *
  * A failed call gives a `CallError`. A request of `fetch` is retried only if its body has at most 1 MiB. Throws as `registry.lookup` for invalid options.
  *
@@ -43,6 +44,20 @@ export function dispatcher(registry: Registry, options: FetchOptions = {}): Serv
 /** Each request of a `fetch` has this header. Another one that has it too only gets fewer repeats after a 421. */
 const isOfFetch = ({ headers }: Dispatcher.DispatchOptions): boolean =>
   Object.keys(headers ?? {}).some((name) => name.toLowerCase() === 'accept-language')
+
+/** While a mock is active, `fetch` passes a form as it is, with the headers of an encoding that it has not passed. */
+function withEncodedForm(request: Dispatcher.DispatchOptions): HttpRequest {
+  if (!hasTag(request.body, 'FormData') || !isOfFetch(request)) return request
+  const encoded = new Response(request.body as never)
+  const others = Object.entries(request.headers ?? {}).filter(
+    ([name]) => !/^content-(?:type|length)$/i.test(name),
+  )
+  return {
+    ...request,
+    body: encoded.body,
+    headers: Object.fromEntries([...others, ...encoded.headers]),
+  } as HttpRequest
+}
 
 const Base: typeof Dispatcher = undici().Dispatcher
 
@@ -70,6 +85,21 @@ export class ServiceDispatcher extends Base {
     return new ServiceDispatcher(this.parts, planOf(options, this.route.plan), this.otherHosts)
   }
 
+  /** @internal undici reads these three from the dispatcher that it is given. */
+  get isMockActive(): unknown {
+    return this.otherHosts.read('isMockActive')
+  }
+
+  /** @internal */
+  get webSocketOptions(): object {
+    return this.otherHosts.webSocketOptions
+  }
+
+  /** @internal */
+  get eventSourceOptions(): unknown {
+    return this.otherHosts.read('eventSourceOptions')
+  }
+
   override dispatch(options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
     // `request` of undici 7 leaves its option `dispatcher` in here, and undici 8 refuses that.
     const request = withOneLength(
@@ -77,7 +107,7 @@ export class ServiceDispatcher extends Base {
     )
     const modern = modernHandler(handler)
     const exchange = this.route.send(
-      request,
+      withEncodedForm(request),
       modern,
       followsOwner(this.route.plan) && isOfFetch(request) ? 'real' : undefined,
     )

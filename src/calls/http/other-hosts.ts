@@ -6,7 +6,7 @@ import { undici } from './undici-api.ts'
 /** On a request that a dispatcher of rollcall has passed on, in any copy of the package. Its value is a `Mark`. */
 const PASSED = keyOfAllVersions('passed-request')
 
-/** On an `OtherHosts` of any copy: its fallback. */
+/** On an `OtherHosts` of any copy, and on its `webSocketOptions`: its fallback. */
 const FALLBACK = keyOfAllVersions('fallback-dispatcher')
 
 /** The classes of undici that end a request: they open connections, or answer as a mock. */
@@ -24,12 +24,22 @@ const otherHostsOf = (dispatcher: Dispatcher): object | undefined =>
   Reflect.get(dispatcher, 'otherHosts') as object | undefined
 
 /** Node has a copy of undici of its own, whose classes only their names tell. */
-const isAgent = (dispatcher: Dispatcher): boolean =>
-  AGENTS.some(
-    (name) =>
-      dispatcher instanceof undici()[name] ||
-      (dispatcher.constructor as { name: string } | undefined)?.name === name,
-  )
+const isOfClass = (dispatcher: Dispatcher, name: (typeof AGENTS)[number] | 'RetryAgent'): boolean =>
+  dispatcher instanceof undici()[name] ||
+  (dispatcher.constructor as { name: string } | undefined)?.name === name
+
+const isAgent = (dispatcher: Dispatcher): boolean => AGENTS.some((name) => isOfClass(dispatcher, name))
+
+/**
+ * Undefined unless it is a dispatcher of rollcall, or a `RetryAgent` around one. That shows nothing of what it contains, but passes
+ * on its `webSocketOptions`. Without this, each new set-up would send through all earlier ones, and multiply their retries.
+ */
+function fallbackOf(dispatcher: Dispatcher): Dispatcher | undefined {
+  const holder = isOfClass(dispatcher, 'RetryAgent')
+    ? (Reflect.get(dispatcher, 'webSocketOptions') as object | undefined)
+    : otherHostsOf(dispatcher)
+  return Reflect.get(holder ?? {}, FALLBACK) as Dispatcher | undefined
+}
 
 /** Whether a new `Agent` can stand in for this one without skipping an interceptor or a proxy of the environment. */
 function isReplaceable({ constructor, dispatch }: Pick<Dispatcher, 'dispatch'>): boolean {
@@ -45,11 +55,29 @@ function isReplaceable({ constructor, dispatch }: Pick<Dispatcher, 'dispatch'>):
  */
 export class OtherHosts {
   readonly #earlier = undici().getGlobalDispatcher()
-  #fallback: Dispatcher =
-    (Reflect.get(otherHostsOf(this.#earlier) ?? {}, FALLBACK) as Dispatcher | undefined) ?? this.#earlier
+  #fallback: Dispatcher = fallbackOf(this.#earlier) ?? this.#earlier
+  #isReading = false
 
   constructor() {
     Object.defineProperty(this, FALLBACK, { get: () => this.#fallback })
+  }
+
+  get webSocketOptions(): object {
+    const options = { ...(this.read('webSocketOptions') as object | undefined) }
+    return Object.defineProperty(options, FALLBACK, { value: this.#fallback })
+  }
+
+  /** A property of the dispatcher that would get a request now. */
+  read(property: 'isMockActive' | 'webSocketOptions' | 'eventSourceOptions'): unknown {
+    const global = undici().getGlobalDispatcher()
+    // The global one may lead back here.
+    if (this.#isReading) return Reflect.get(this.#fallback, property)
+    this.#isReading = true
+    try {
+      return Reflect.get(this.#isOutside(global) ? global : this.#fallback, property)
+    } finally {
+      this.#isReading = false
+    }
   }
 
   /** The request fails with `ROLLCALL_FETCH_UNSUPPORTED` if no way is left that is known to be right. */

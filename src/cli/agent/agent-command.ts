@@ -3,7 +3,7 @@ import type { AgentFlags } from './agent-config.ts'
 import { isLogLevel, LOG_LEVELS } from './agent-log.ts'
 import type { LogLevel } from './agent-log.ts'
 import type { DefineCommand } from '../commands.ts'
-import { eachId, eachItem } from '../flags.ts'
+import { eachId, eachItem, readMs } from '../flags.ts'
 
 type Options = Readonly<Record<string, unknown>>
 
@@ -43,7 +43,11 @@ export function addAgents(define: DefineCommand, run: (flags: AgentFlags) => Pro
     .option('--routes <file>', 'JSON file with a list of routes; see docs/proxy.md')
     .option('--host <host>', 'host of the proxy. Default 127.0.0.1')
     .option('--port <port>', 'port of the proxy. Default 8080. 0: any free port', readPort)
-  addRole(proxy, run, ({ routes, host, port }) => ({ name: 'proxy', options: { routes, host, port } }))
+    .option('--grace-ms <ms>', 'longest wait for requests in a stop. Default 7,000 to 25,000', readMs)
+  addRole(proxy, run, ({ routes, host, port, graceMs }) => ({
+    name: 'proxy',
+    options: { routes, host, port, graceMs },
+  }))
 
   const docker = define('docker', 'run a node that registers containers', AS_AGENT)
     .option('--engine <address>', 'Docker or Podman. Default: $DOCKER_HOST')

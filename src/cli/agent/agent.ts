@@ -73,7 +73,7 @@ async function serve(
   role?.stop()
   // Calls do not pass through this process, so there is nothing to wait for: other nodes only have to see `draining`.
   const until = registry.registrations().length > 0 ? (): void => undefined : undefined
-  await registry.shutdown({ until })
+  await registry.shutdown({ until, graceMs: role?.graceMs })
   if (error !== undefined) throw error
 }
 

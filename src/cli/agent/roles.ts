@@ -3,6 +3,7 @@ import { codeOf } from '../../console/path-errors.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { ProxiedRequest, ServiceProxy } from '../../calls/proxy/proxy.ts'
 import type { ProxyRoute } from '../../calls/proxy/route-table.ts'
+import { checkDrain } from '../../registry/registration/drain-options.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Role } from './agent-config.ts'
 import type { AgentLog } from './agent-log.ts'
@@ -10,6 +11,8 @@ import type { AgentLog } from './agent-log.ts'
 export interface RunningRole {
   /** For the line `ready`. */
   readonly places: { readonly proxy: string } | { readonly engine: string }
+  /** For the shutdown. */
+  readonly graceMs?: number | undefined
   /** Called before the registry shuts down. */
   stop(): void
 }
@@ -37,7 +40,7 @@ async function startRegistrar(
 
 /** @param options - `routes` is a list, or the name of a file with one */
 async function startProxy(
-  { routes, ...options }: Role['options'],
+  { routes, graceMs, ...options }: Role['options'],
   registry: Registry,
   log: AgentLog,
 ): Promise<RunningRole> {
@@ -46,6 +49,8 @@ async function startProxy(
       'ROLLCALL_INVALID_OPTION',
       'the proxy needs --routes, or proxy.routes in the config file',
     )
+  const stop = { graceMs } as Pick<RunningRole, 'graceMs'>
+  checkDrain(stop)
   const { readJsonFile } = await import('../../node/settings/json-file.ts')
   // The proxy checks them.
   const readRoutes = () =>
@@ -66,6 +71,7 @@ async function startProxy(
   }
   process.on('SIGHUP', reload)
   return {
+    ...stop,
     places: { proxy: proxy.url },
     // The shutdown drains the proxy. Without a listener, SIGHUP would end the process meanwhile.
     stop: () => void registry.stopRequests.finished.then(() => process.off('SIGHUP', reload)),

@@ -1,9 +1,13 @@
+import { backoff } from '../../base/backoff.ts'
 import { callAsOwner } from '../../base/owned-callbacks.ts'
 import { hasTag } from '../../base/realms.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
 import { hasMethods } from '../../base/validation.ts'
 import type { Check, ProbeRun } from './types.ts'
+
+/** How long a call that has not settled keeps later runs from calling the check, ms. */
+const HUNG_MS = { first: 5_000, most: 60_000 }
 
 /** Result of one run. */
 export type CheckResult = Pick<ProbeRun, 'result' | 'error'>
@@ -15,10 +19,11 @@ interface Run {
 }
 
 /**
- * Runs a check with a deadline, and never calls it twice at the same time.
+ * Runs a check with a deadline.
  *
  * A call may outlive its run. The next run then waits for that call before it calls the check again. If the call does not
- * settle in time, the next run times out as well. So a check that never settles keeps failing, and calls do not pile up.
+ * settle in time, the next run times out as well. So calls do not pile up on a slow database. But a query on a dead connection
+ * never settles, so a later run gives up on the call, after a pause that grows.
  *
  * A stall of this process does not count, unless the call of the check itself blocks.
  */
@@ -27,8 +32,10 @@ export class CheckRunner {
   readonly #timeoutMs: number
   readonly #clock: Clock
   #run: Run | undefined
-  /** True while a call of the check is not settled. The call may belong to an earlier run. */
-  #isCalling = false
+  /** The latest call, until it settles. It may belong to an earlier run. */
+  #open: { readonly givenUpAt: number } | undefined
+  /** The calls in a row that have not settled. */
+  #hungCalls = 0
 
   constructor(check: Check, timeoutMs: number, clock: Clock) {
     this.#check = check
@@ -48,7 +55,7 @@ export class CheckRunner {
       onDone,
     }
     this.#run = run
-    if (!this.#isCalling) void this.#call(run)
+    if (this.#clock.now() >= (this.#open?.givenUpAt ?? -Infinity)) void this.#call(run)
   }
 
   /** Aborts the current run without a result. */
@@ -60,12 +67,15 @@ export class CheckRunner {
   }
 
   async #call(run: Run): Promise<void> {
-    this.#isCalling = true
     const calledAt = this.#clock.now()
+    const pauseMs = backoff(HUNG_MS.first, HUNG_MS.most, this.#hungCalls++)
+    const call = (this.#open = { givenUpAt: calledAt + this.#timeoutMs + pauseMs })
     const settling = this.#settle(run.controller.signal)
     const blockedMs = this.#clock.now() - calledAt
     const result = await settling
-    this.#isCalling = false
+    if (this.#open !== call) return
+    this.#open = undefined
+    this.#hungCalls = 0
     if (this.#run !== run) {
       // The call outlived its run. The current run, if there is one, has waited for it.
       if (this.#run !== undefined) void this.#call(this.#run)

@@ -4,8 +4,8 @@
  * The check fails when it throws or rejects, or when its result is `false` or a `Response` that is not `ok`. Every other value
  * passes. The body of a `Response` is cancelled, unless the check has begun to read it.
  *
- * `signal` aborts at the deadline and when the probe stops. A later result is ignored. Stop your work when it aborts: the
- * check is not called again before it has settled, and every run until then fails.
+ * `signal` aborts at the deadline and when the probe stops. A later result is ignored. Stop your work when it aborts: until
+ * it has settled, every run fails, and the check is called again only after pauses that grow from 5 s to a minute.
  *
  * @example
  * const check: Check = (signal) => database.query('select 1', { signal })

@@ -1,5 +1,6 @@
 import { argumentError, checkOptions, MAX_TIMER_MS } from '../../base/validation.ts'
 import type { Instance } from '../api/types.ts'
+import { functionOfPath } from '../definition/function-of-path.ts'
 import { numberFault } from '../definition/validation.ts'
 
 /** How an instance, or a whole registry, ends without a lost call. */
@@ -7,9 +8,9 @@ export interface DrainOptions {
   /**
    * Longest duration of the whole drain, ms. Only a shutdown counts time in which this process is blocked.
    *
-   * Without this option, a stop goes on for an HTTP request that has no response yet, to at most 25 s. The request counts until
-   * the longest `timeoutMs` of its service and its functions has passed since it arrived. After its response, the remaining
-   * work gets one more second. Streams, WebSockets, gRPC calls and `until` never extend a stop. Default 7,000.
+   * Without this option, a stop goes on for an HTTP request or a unary gRPC call without a response, to at most 25 s. It counts until
+   * the `timeoutMs` of its function has passed, or the longest of its service if its path names none. After its response, the
+   * remaining work gets one more second. Streams, WebSockets and `until` never extend a stop. Default 7,000.
    */
   readonly graceMs?: number | undefined
   /**
@@ -34,11 +35,18 @@ export const DRAIN_DEFAULTS = { graceMs: 7_000, settleMs: 1_000 } as const
 /** The limit for extending the default `graceMs`, ms. Kubernetes kills 30 s after its signal. */
 export const LONGEST_GRACE_MS = 25_000
 
-/** How long a call of these services may wait. A server cannot tell which function a caller means, so the longest counts. */
-export const longestTimeoutMs = (services: readonly { readonly instance: Instance }[]): number =>
-  services
-    .flatMap(({ instance }) => [instance, ...Object.values(instance.functions)])
-    .reduce((most, { timeoutMs }) => Math.max(most, timeoutMs), 0)
+/**
+ * How long the caller of a request to these services waits. If the path names no declared function, the caller may have chosen one by
+ * an option. Then the longest time counts.
+ */
+export function timeoutOfRequest(services: readonly { readonly instance: Instance }[], path: string): number {
+  const name = functionOfPath(path)
+  const instances = services.map(({ instance }) => instance)
+  const own = instances.flatMap(({ functions }) => (Object.hasOwn(functions, name) && functions[name]) || [])
+  const candidates =
+    own.length > 0 ? own : instances.flatMap((each) => [each, ...Object.values(each.functions)])
+  return candidates.reduce((most, { timeoutMs }) => Math.max(most, timeoutMs), 0)
+}
 
 export const DRAIN_FIELDS = ['graceMs', 'settleMs', 'until'] as const
 

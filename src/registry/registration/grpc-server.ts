@@ -1,4 +1,8 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 import type { Participant } from '../../base/stop/participant.ts'
+import { WaitingCaller } from '../../base/stop/waiting-caller.ts'
+import { systemClock } from '../../base/time/system.ts'
 import { hasMethods } from '../../base/validation.ts'
 
 /** A `Server` of `@grpc/grpc-js`. It does not show its address, and has no event for its end. */
@@ -10,10 +14,41 @@ export interface GrpcServer {
 export const isGrpcServer = (server: unknown): server is GrpcServer =>
   hasMethods(server, ['tryShutdown', 'forceShutdown'])
 
-export const grpcParticipant = (server: GrpcServer): Participant => ({
-  finish: () => new Promise<void>((resolve) => server.tryShutdown(resolve)),
-  cut() {
-    server.forceShutdown()
-    return { grpcServers: 1 }
-  },
-})
+/** Node publishes each stream of each HTTP/2 server of the process there. */
+const STREAMS = 'http2.server.stream.start'
+
+/**
+ * grpc-js does not show its calls, so they are followed as streams of HTTP/2. A call counts as unary if its request has ended, and
+ * its response has not begun.
+ *
+ * @param timeoutMs - how long the caller of a path waits
+ * @param ended - aborts when the registry has closed
+ */
+export function grpcParticipant(
+  server: GrpcServer,
+  timeoutMs: (path: string) => number,
+  ended: AbortSignal,
+): Participant {
+  const calls = new Map<ServerHttp2Stream, WaitingCaller>()
+  const follow = (message: unknown): void => {
+    const { stream, headers } = message as { stream: ServerHttp2Stream; headers: IncomingHttpHeaders }
+    if (headers['content-type']?.startsWith('application/grpc') !== true) return
+    calls.set(stream, new WaitingCaller(systemClock, headers[':path'], stream, stream))
+    stream.on('close', () => calls.delete(stream))
+  }
+  subscribe(STREAMS, follow)
+  ended.addEventListener('abort', () => unsubscribe(STREAMS, follow))
+  return {
+    finish: () => new Promise<void>((resolve) => server.tryShutdown(resolve)),
+    cut() {
+      server.forceShutdown()
+      return { grpcServers: 1 }
+    },
+    // `tryShutdown` has closed the sessions of this server. Those of a server that goes on are open.
+    awaitedMs: () =>
+      calls
+        .entries()
+        .filter(([{ session, state }]) => session?.closed === true && state.remoteClose === 1)
+        .reduce((most, [, caller]) => Math.max(most, caller.leftMs(timeoutMs)), 0),
+  }
+}

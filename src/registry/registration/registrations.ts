@@ -11,7 +11,7 @@ import { checkMonitor } from '../../tracker/arguments.ts'
 import { argumentError, checkOptions } from '../../base/validation.ts'
 import type { RegistryNode } from '../api/node.ts'
 import type { Drain } from './drain.ts'
-import { longestTimeoutMs } from './drain-options.ts'
+import { timeoutOfRequest } from './drain-options.ts'
 import { grpcParticipant, isGrpcServer, type GrpcServer } from './grpc-server.ts'
 import { RegistrationHandle } from './handle.ts'
 import type { RegistrationHost } from './host.ts'
@@ -82,7 +82,7 @@ export class Registrations {
   /** Their servers, until these close. A server of gRPC has no closer. */
   readonly #servers = new Map<Server | GrpcServer, ServerCloser | undefined>()
   /** The registrations of each server. An ended one stays until the next comes, because its requests may still be open. */
-  readonly #servicesOf = new WeakMap<Server, readonly RegistrationHandle[]>()
+  readonly #servicesOf = new WeakMap<Server | GrpcServer, readonly RegistrationHandle[]>()
   readonly #endedNames = new BoundedMap<string, true>(MAX_ENDED)
   readonly #addresses: ServerAddresses
   readonly #ended = new AbortController()
@@ -198,7 +198,8 @@ export class Registrations {
   ): RegistrationHandle {
     const definition = defineWithin(spec, this.#host.maxMetaBytes)
     checkServer(server, definition, options)
-    if (isGrpcServer(server)) return this.#add(definition, { health: options.health, server }, isAwaited)
+    if (isGrpcServer(server))
+      return this.#noteService(server, this.#add(definition, { health: options.health, server }, isAwaited))
     const address =
       definition.address === undefined ? new ServerAddress(this.#parts.tracker, server) : undefined
     const monitor = Monitor.of(server)
@@ -214,13 +215,17 @@ export class Registrations {
         monitor.close()
       }
       this.#served.set(registration, end)
-      const others = this.#servicesOf.get(server)?.filter(({ active }) => active) ?? []
-      this.#servicesOf.set(server, [...others, registration])
-      return registration
+      return this.#noteService(server, registration)
     } catch (error) {
       monitor.close()
       throw error
     }
+  }
+
+  #noteService(server: Server | GrpcServer, registration: RegistrationHandle): RegistrationHandle {
+    const others = this.#servicesOf.get(server)?.filter(({ active }) => active) ?? []
+    this.#servicesOf.set(server, [...others, registration])
+    return registration
   }
 
   /** The server stays in the drain until it closes, even if its registration ends before. */
@@ -230,12 +235,10 @@ export class Registrations {
       this.#servers.delete(server)
       remove()
     }
+    const timeoutMs = (path: string): number => timeoutOfRequest(this.#servicesOf.get(server) ?? [], path)
     const participant = isGrpcServer(server)
-      ? grpcParticipant(server)
-      : new ServerCloser(server, {
-          onClose,
-          timeoutMs: () => longestTimeoutMs(this.#servicesOf.get(server) ?? []),
-        })
+      ? grpcParticipant(server, timeoutMs, this.#ended.signal)
+      : new ServerCloser(server, { onClose, timeoutMs })
     this.#servers.set(server, participant instanceof ServerCloser ? participant : undefined)
     const remove = this.#parts.drain.add(participant)
   }

@@ -143,3 +143,27 @@ onUnix('signals')('a registrar without an engine says so, and runs until SIGTERM
   run.child.kill('SIGTERM')
   expect(await run.code).toBe(EXIT.ok)
 })
+
+onUnix('signals')('the proxy cuts a request after --grace-ms', async () => {
+  const registry = await createRegistry({ cluster: CLUSTER })
+  onTestFinished(() => registry.close())
+  const { requests } = await addServer(registry, ({ url }, response) => url === '/slow' || response.end())
+  const flags = ['--routes', await fileWith('[{ "service": "Web" }]'), '--port', '0', '--grace-ms', '300']
+  const run = spawnCommand([
+    'proxy',
+    '--json',
+    ...flags,
+    '--cluster',
+    CLUSTER,
+    '--join',
+    registry.addresses[0]!,
+  ])
+  await waitFor(() => expect(run.out()).toContain('\n'))
+  const port = Number(new URL((JSON.parse(run.out()) as { proxy: string }).proxy).port)
+  await expect.poll(() => statusAt(port, '/')).toBe(200)
+  const slow = statusAt(port, '/slow')
+  await expect.poll(() => requests.at(-1)?.url).toBe('/slow')
+  run.child.kill('SIGTERM')
+  expect(await slow).not.toBe(200)
+  await waitFor(() => expect(run.errors()).toContain('graceMs (300 ms) has passed'))
+})

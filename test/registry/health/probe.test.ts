@@ -116,7 +116,7 @@ test('the verdict changes after enough equal results in a row, and is reported o
   expect(results).toEqual([p, 'passed!', p, f, f, p, f, f, 'probe-failed!', f, p, 'passed!'])
 })
 
-test('a check that never settles is called once, and times out once per period', async () => {
+test('a check that never settles times out once per period, and is called again after growing pauses', async () => {
   const calls: number[] = []
   const hang =
     (clock: CountingClock): Check =>
@@ -131,6 +131,23 @@ test('a check that never settles is called once, and times out once per period',
   await clock.advance(1)
   expect(results).toEqual(['probe-timeout', 'probe-timeout', 'probe-timeout!'])
   expect(calls).toEqual([0])
+  await clock.advance(240_000)
+  expect(calls).toEqual([0, 6_000, 17_000, 38_000, 79_000, 140_000, 201_000])
+})
+
+test('a check passes again beside a call that hangs, whose late end changes nothing', async () => {
+  const [hung, calls] = [Promise.withResolvers(), [] as number[]]
+  const check = (clock: CountingClock) => () => {
+    calls.push(clock.now())
+    return calls.length === 1 ? hung.promise : calls.length !== 3 || new Promise(() => undefined)
+  }
+  const { clock, results, probe } = createProbe({ periodMs: 1_000, timeoutMs: 300 }, fixedRandom(0.5), check)
+  probe.start()
+  await clock.advance(7_100)
+  expect(results.at(-1)).toMatch(/^passed/)
+  hung.resolve(true)
+  await clock.advance(6_000)
+  expect(calls).toEqual([0, 6_000, 7_000, 13_000])
 })
 
 test('after stop, there is no timer and no further call of the check, even if a run was active', async () => {

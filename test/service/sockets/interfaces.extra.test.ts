@@ -55,6 +55,8 @@ describe.skipIf(mustSkip('serve on a private interface is skipped', why))(
       [{ listen: ['127.0.0.1:7400', listen] }, {}, [200, REFUSED, 200]],
       [{ listen: ['localhost:7400', listen, `${PRIVATE}:7401`] }, { port: 3000 }, [200, REFUSED, 200]],
       [{ listen, advertise: `${PUBLIC}:7400` }, {}, [200, 200, 200]],
+      [{ listen: '127.0.0.1:7400', advertise: listen }, {}, [200, REFUSED, 200]],
+      [{ listen: '127.0.0.1:7400', advertise: '203.0.113.9:7400' }, {}, [REFUSED, REFUSED, 200]],
       [{ listen: [listen, `${PUBLIC}:7400`] }, {}, [200, 200, 200]],
       [{ listen: '0.0.0.0:7400' }, {}, [200, 200, 200]],
       [{ listen }, { host: '0.0.0.0' }, [200, 200, 200]],

@@ -70,8 +70,8 @@ describe('its own server', () => {
   test.each([
     [{}, {}, '127.0.0.1'],
     [{ listen: '0.0.0.0:0', allowAnyone: true, advertise: '127.0.0.1:7400' }, {}, /^(?:::|0\.0\.0\.0)$/],
-    [{ allowAnyone: true, advertise: '10.0.0.7:7400' }, {}, /^(?:::|0\.0\.0\.0)$/],
-    [{ allowAnyone: true, advertise: ['127.0.0.1:7400', '10.0.0.7:7400'] }, {}, /^(?:::|0\.0\.0\.0)$/],
+    [{ allowAnyone: true, advertise: '10.0.0.7:7400' }, {}, '127.0.0.1'],
+    [{ allowAnyone: true, advertise: ['127.0.0.1:7400', '10.0.0.7:7400'] }, {}, '127.0.0.1'],
     [{ advertise: 'localhost:7400' }, {}, '127.0.0.1'],
     [{}, { host: '0.0.0.0' }, '0.0.0.0'],
   ])('of a node with %j and the options %j is bound to %s', async (node, options, bound) => {

@@ -1,7 +1,17 @@
-import { Client, credentials, Metadata, Server, status, type sendUnaryData } from '@grpc/grpc-js'
+import { promisify } from 'node:util'
+import {
+  Client,
+  credentials,
+  Metadata,
+  Server,
+  ServerCredentials,
+  status,
+  type sendUnaryData,
+} from '@grpc/grpc-js'
 import { expect, onTestFinished, test } from 'vitest'
 import { CHANNEL_OPTIONS, registerResolver } from '../../../../src/calls/grpc/index.ts'
 import { createRegistry } from '../../../../src/index.ts'
+import { grpcParticipant } from '../../../../src/registry/registration/grpc-server.ts'
 import { serve } from '../../../../src/service/index.ts'
 import { CLUSTER } from '../../../support/cluster-name.ts'
 import { keptLog } from '../../../support/kept-log.ts'
@@ -35,7 +45,7 @@ async function startCaller() {
   async function offer(who: Parameters<typeof listen>[0]) {
     const [started, { server, address }] = [await start(registry.addresses), await listen(who)]
     onTestFinished(() => server.forceShutdown())
-    await serve(started.registry, { ...SERVICE, address }, server)
+    await serve(started.registry, { ...SERVICE, address, timeoutMs: LONG_MS }, server)
     return started
   }
   return { call, offer }
@@ -52,6 +62,42 @@ test.each([
   const until = () => graceMs === LONG_MS && setImmediate(answer, null, 'paid')
   await registry.shutdown({ settleMs: 0, graceMs, until })
   expect([await calling, warnings]).toEqual([result, lines])
+})
+
+test('a unary call extends a stop with the default graceMs', async () => {
+  const { call, offer } = await startCaller()
+  const accepted = Promise.withResolvers<sendUnaryData<string>>()
+  const { registry, warnings } = await offer((_, answer) => accepted.resolve(answer))
+  const [calling, answer] = [call(), await accepted.promise]
+  // This timer is set after that of the stop, and so fires after it.
+  const until = () => void setTimeout(answer, 7_500, null, 'paid')
+  await registry.shutdown({ settleMs: 0, until })
+  expect([await calling, warnings]).toEqual(['paid', []])
+})
+
+test('only an unanswered call whose request has ended is awaited, and only at a server that stops', async () => {
+  const [server, ended] = [new Server(), new AbortController()]
+  onTestFinished(() => server.forceShutdown())
+  const participant = grpcParticipant(server, (path) => (path === '/unary' ? 60_000 : LONG_MS), ended.signal)
+  const accepted = new Set<string>()
+  const { requestSerialize: encode, responseDeserialize: decode } = ECHO.who
+  server.register('/unary', () => accepted.add('unary'), encode, decode, 'unary')
+  server.register('/upload', () => accepted.add('upload'), encode, decode, 'clientStream')
+  const port = await promisify(server.bindAsync.bind(server))(
+    '127.0.0.1:0',
+    ServerCredentials.createInsecure(),
+  )
+  const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure(), {
+    'grpc.enable_http_proxy': 0,
+  })
+  onTestFinished(() => client.close())
+  client.makeUnaryRequest('/unary', encode, decode, 'a', () => undefined)
+  client.makeClientStreamRequest('/upload', encode, decode, () => undefined).write('a')
+  await expect.poll(() => accepted.size).toBe(2)
+  expect(participant.awaitedMs!()).toBe(0)
+  void participant.finish()
+  expect(Math.ceil(participant.awaitedMs!() / 60_000)).toBe(1)
+  ended.abort()
 })
 
 test('calls with waitForReady ride out a restart of the only instance', async () => {

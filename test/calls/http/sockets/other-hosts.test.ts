@@ -135,11 +135,57 @@ test('fails with a code if the earlier one leads back to it too', async () => {
   await expect(wayOf()).rejects.toMatchObject(refusal('Call dispatcher() first'))
 })
 
+test('a RetryAgent around a new one can become global again and again', async () => {
+  const { registry, noting, wayOf } = await setUp()
+  for (const name of ['a', 'b', 'c']) {
+    setGlobalDispatcher(new RetryAgent(dispatcher(registry).compose(noting(name))))
+    expect(await wayOf()).toEqual([name, 'first'])
+  }
+})
+
+test('undici finds the limits of the global one, also once this one is global', async () => {
+  const { registry } = await setUp()
+  setGlobalDispatcher(
+    new Agent({ webSocket: { maxPayloadSize: 7 }, eventSource: { maxEventSize: 9 } } as never),
+  )
+  const services = dispatcher(registry)
+  const limits = { webSocketOptions: { maxPayloadSize: 7 }, eventSourceOptions: { maxEventSize: 9 } }
+  const read = ({ webSocketOptions, eventSourceOptions }: never) => ({ webSocketOptions, eventSourceOptions })
+  expect(read(services as never)).toMatchObject(limits)
+  setGlobalDispatcher(new RetryAgent(services))
+  expect(read(getGlobalDispatcher() as never)).toMatchObject(limits)
+})
+
+test('a mock sees the body of a fetch, and a service gets each kind of body meanwhile', async () => {
+  const { registry, origin } = await setUp()
+  await addServer(
+    registry,
+    async (request, response) => {
+      const body = new Response(request as never, { headers: request.headers as never })
+      response.end(request.url === '/form' ? (await body.formData()).get('a') : await body.text())
+    },
+    { name: 'Echo' },
+  )
+  const mock = new MockAgent()
+  mock.get(origin).intercept({ path: '/', method: 'POST', body: 'text' }).reply(200, 'matched')
+  setGlobalDispatcher(mock)
+  const init = { dispatcher: dispatcher(registry), method: 'POST', duplex: 'half' }
+  const post = async (url: string, body: unknown) => (await fetch(url, { ...init, body } as never)).text()
+  expect(await post(origin, 'text')).toBe('matched')
+  for (const body of ['ü', Buffer.from('ü'), new Blob(['ü']), new Blob(['ü']).stream()])
+    expect(await post('http://echo.rollcall/', body)).toBe('ü')
+  const form = new FormData()
+  form.set('a', 'ü')
+  expect(await post('http://echo.rollcall/form', form)).toBe('ü')
+})
+
 test('sends nothing through a replaced wrapper around an older one, and names the cure', async () => {
   const { registry, noting, wayOf } = await setUp()
   const original = getGlobalDispatcher()
-  const install = (name: string) =>
-    setGlobalDispatcher(new RetryAgent(dispatcher(registry).compose(noting(name))))
+  const install = (name: string) => {
+    const inner = dispatcher(registry).compose(noting(name))
+    setGlobalDispatcher({ dispatch: (options, handler) => inner.dispatch(options, handler) } as Dispatcher)
+  }
   install('older')
   install('newer')
   await expect(wayOf()).rejects.toMatchObject(refusal('Restore the original'))
