@@ -13,4 +13,7 @@ export type PresenceNode = Pick<
   | 'closeHooks'
   | 'has'
   | 'countKeys'
+  | 'nodeInfo'
+  | 'readiness'
+  | 'warn'
 >

@@ -25,19 +25,28 @@ export class Notes {
     this.#lifeMs = lifeMs
   }
 
-  /** Returns the ref of the note, or undefined if there is no room for it. */
-  tellOf({ topic, key, ref, meta }: Entry<Json>, more: JsonObject = {}): number | undefined {
+  /**
+   * Returns the ref of the note, or undefined if there is no room for it.
+   *
+   * @param monitor - the note ends with it, and not after its time
+   */
+  tellOf(
+    { topic, key, ref, meta }: Entry<Json>,
+    more: JsonObject = {},
+    monitor?: Monitor,
+  ): number | undefined {
     if (!this.#local.progress.canAddNote()) return undefined
     // A meta near the size limit does not fit into a note, which adds fields. The note is then written without it.
     return (
-      this.write({ topic, key, ref, meta, ...more }) ?? this.write({ topic, key, ref, meta: {}, ...more })
+      this.write({ topic, key, ref, meta, ...more }, monitor) ??
+      this.write({ topic, key, ref, meta: {}, ...more }, monitor)
     )
   }
 
   /** Returns undefined if a limit refuses the note. */
-  write(meta: JsonObject): number | undefined {
+  write(meta: JsonObject, monitor = this.#monitor()): number | undefined {
     try {
-      return this.#local.tracker.track(this.#monitor(), this.#topic, String(this.#count++), meta)
+      return this.#local.tracker.track(monitor, this.#topic, String(this.#count++), meta)
     } catch {
       return undefined
     }

@@ -24,6 +24,7 @@ import { RoomState } from './room-state.ts'
 import { LISTENERS, type Audience } from './status/office.ts'
 import { StatusReporter, type Status } from './status/reporter.ts'
 import { combined, UNKNOWN_TABLE, type TableIdentity } from './status/table-identity.ts'
+import { UnheardLeaves } from './status/unheard-leaves.ts'
 import type { Subscriber, Subscriptions } from './subscriptions.ts'
 import type {
   KeyPresence,
@@ -60,6 +61,7 @@ export interface ReporterRole {
 
 interface TableWriter {
   readonly listener: (status: StatusEvent) => void
+  readonly onDoubt: () => void
   identity: TableIdentity
 }
 
@@ -113,6 +115,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
       offline: new Responsibility(local, 'offline'),
     }
     local.tracker.on('close', this.#onNodeClosed)
+    UnheardLeaves.follow(local, resolved.graceMs)
   }
 
   /** @internal */
@@ -138,14 +141,22 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
 
   /**
    * @internal Gives the statuses to a writer of last seen, whenever this presence is the reporter among the writers of that
-   * table. The listener must not throw.
+   * table. The listener must not throw. After `onDoubt`, the writer should ask again which table it has.
    */
-  reportTo(table: string, listener: (status: StatusEvent) => void): ReporterRole {
+  reportTo(
+    table: string,
+    listener: (status: StatusEvent) => void,
+    onDoubt: () => void = () => undefined,
+  ): ReporterRole {
     const name = `table ${table}`
-    const writer = { listener, identity: UNKNOWN_TABLE }
+    const writer = { listener, onDoubt, identity: UNKNOWN_TABLE }
     const writers = this.#writers.getOrInsert(name, [])
     writers.push(writer)
-    const audience = { name, table: () => combined(writers.map(({ identity }) => identity)) }
+    const audience = {
+      name,
+      table: () => combined(writers.map(({ identity }) => identity)),
+      doubtTable: () => writers.forEach((each) => each.onDoubt()),
+    }
     if (!this.closed)
       this.#startReporting(audience, (status) => writers.forEach((each) => each.listener(status)))
     const reporter = (): StatusReporter | undefined => (this.closed ? undefined : this.#reporters.get(name))

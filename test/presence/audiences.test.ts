@@ -18,6 +18,7 @@ async function startIdle(net: SimulatedNetwork, roles: readonly (readonly Role[]
   /** What each audience was told of users, as `ada true`. */
   const told = new Map<Role, string[]>()
   const mute = new Set(['mute'])
+  const restarts = { count: 0 }
   function start(presence: Presence, role: Role): void {
     const log = told.getOrInsert(role, [])
     const note = ({ key, online }: Pick<Row, 'key' | 'online'>): void => void log.push(`${key} ${online}`)
@@ -26,7 +27,7 @@ async function startIdle(net: SimulatedNetwork, roles: readonly (readonly Role[]
       if (text.includes('pg_class'))
         return mute.has(server)
           ? Promise.reject(new Error('away'))
-          : Promise.resolve({ rows: [{ server, database, schema: 'public' }] })
+          : Promise.resolve({ rows: [{ server: server + restarts.count, database, schema: 'public' }] })
       const rows = text.startsWith('INSERT') ? (JSON.parse(values[0] as string) as Row[]) : []
       for (const row of rows) if (row.topic === 'room') note(row)
       return Promise.resolve({ rows })
@@ -38,7 +39,7 @@ async function startIdle(net: SimulatedNetwork, roles: readonly (readonly Role[]
     for (const role of roles[at]) start(presence, role)
     await net.run(3_000)
   }
-  return { nodes, presences, told, start, mute }
+  return { nodes, presences, told, start, mute, restarts }
 }
 
 /** The same, after one user has come and left. A writer asks which table it has only when it has work. */
@@ -121,22 +122,33 @@ test('two writers both write until their database tells that they share the tabl
     expect(log.filter((line) => line !== 'ada true')).toEqual(['bob true'])
   }))
 
-test.each([
-  ['last_seen@one/other', 'ada false'],
-  // These may be the same table: its server may have restarted.
-  ['last_seen@two', 'ada true'],
-  ['last_seen@mute', 'ada true'],
-])('if a writer stops while one of %s stays, the last row of a user is "%s"', (other, row) =>
-  simulate({ seed: 1 }, async (net) => {
-    const { nodes, presences, told } = await setUp(net, [[other], ['last_seen']])
-    presences[0].set(new Monitor(), 'room', 'ada')
-    await net.run(5_000)
-    await net.settle(nodes[1].tracker.close())
-    await net.run(60_000)
-    expect(told.get('last_seen')?.at(-1)).toBe(row)
-    expect(new Set(told.get(other))).toEqual(new Set(['ada true']))
-  }),
+test.each(['last_seen@one/other', 'last_seen@two', 'last_seen@mute'])(
+  'a writer that stops while one of %s stays sets its own users offline',
+  (other) =>
+    simulate({ seed: 1 }, async (net) => {
+      const { nodes, presences, told } = await setUp(net, [[other], ['last_seen']])
+      presences[0].set(new Monitor(), 'room', 'ada')
+      presences[1].set(new Monitor(), 'room', 'bob')
+      await net.run(5_000)
+      await net.settle(nodes[1].tracker.close())
+      await net.run(60_000)
+      expect(told.get('last_seen')?.toSorted()).toEqual(['ada true', 'bob false', 'bob true'])
+      expect(new Set(told.get(other))).toEqual(new Set(['ada true', 'bob true', 'bob false']))
+    }),
 )
+
+test('after a restart of the database, old and new writers choose one reporter again', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { presences, told, start, restarts } = await setUp(net, [['last_seen'], ['last_seen'], []])
+    restarts.count++
+    presences[0].set(new Monitor(), 'room', 'ada')
+    start(presences[2], 'last_seen')
+    await net.run(120_000)
+    told.get('last_seen')!.length = 0
+    presences[1].set(new Monitor(), 'room', 'bob')
+    await net.run(5_000)
+    expect(told.get('last_seen')).toEqual(['bob true'])
+  }))
 
 test.each([1, 2])('%i writers without users leave the pool alone, so that it can end at once', (count) =>
   simulate({ seed: 1 }, async (net) => {
@@ -203,15 +215,15 @@ test('a writer goes on when the listeners of its presence are removed', () =>
     expect(Object.fromEntries(told)).toEqual({ listener: [], last_seen: ['ada true'] })
   }))
 
-test('the last writer sets all users offline when it stops, although a listener stays', () =>
+test('the last writer sets its users offline when it stops, although a listener stays', () =>
   simulate({ seed: 1 }, async (net) => {
     const { nodes, presences, told } = await setUp(net, [['listener'], ['last_seen']])
-    presences[0].set(new Monitor(), 'room', 'ada')
+    presences[1].set(new Monitor(), 'room', 'ada')
     await net.run(5_000)
     await net.settle(nodes[1].tracker.close())
     await net.run(60_000)
     expect(told.get('last_seen')).toEqual(['ada true', 'ada false'])
-    expect(new Set(told.get('listener'))).toEqual(new Set(['ada true']))
+    expect(new Set(told.get('listener'))).toEqual(new Set(['ada true', 'ada false']))
   }))
 
 test('the next writer takes over from one that is killed, although a listener is older', () =>

@@ -81,11 +81,11 @@ test('a copy that moves around its limit is fetched at once after its first drop
     await net.until('it is whole', 90_000, isWhole, 1_000)
   }))
 
-test('the last listener reports the users that it has dropped as offline when it closes', () =>
+test('the last listener spares the users that it has dropped when it closes', () =>
   simulate({ seed: 1 }, async (net) => {
     const { small, events, enter } = await createSite(net)
     await enter('user', 900)
     await enter('visitor', 100)
     await net.settle(small.close())
-    expect(events.filter((event) => /^status user\d+ false/.test(event))).toHaveLength(900)
+    expect(events.filter((event) => /^status user\d+ false/.test(event))).toEqual([])
   }))

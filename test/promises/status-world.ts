@@ -33,6 +33,8 @@ export class StatusWorld {
   /** For each key, the servers that its last reporter could reach. */
   readonly #sides = new Map<string, Server[]>()
   readonly #leftAt = new Map<string, number>()
+  /** The users of running nodes whom a clean stop has reported as offline. */
+  readonly #falseLeaves: string[] = []
   readonly #periods: Record<'downMs' | 'purgeMs' | 'graceMs', number>
   #faults: readonly LinkFault[] = []
   #users = 0
@@ -69,6 +71,7 @@ export class StatusWorld {
       if (this.#wrong().length > 0 && wasOutOfReach) await this.#stage.run(purgeMs + settleMs)
       expect(this.#table.size).toBeGreaterThan(0)
       expect(this.#wrong(), 'P6').toEqual([])
+      expect(this.#falseLeaves, 'S6').toEqual([])
     } finally {
       await this.#stage.end()
     }
@@ -97,6 +100,8 @@ export class StatusWorld {
     const presence = createPresence(tracker, { graceMs }).on('status', (status) => {
       if (!isAlive(server)) return
       this.#table.write(status)
+      if (tracker.closed && !status.online && this.#isOnRunningNode(tracker, status.key))
+        this.#falseLeaves.push(status.key)
       const reached = new Set(tracker.nodes().flatMap(({ name, status }) => (status === 'up' ? name : [])))
       this.#sides.set(
         status.key,
@@ -122,6 +127,18 @@ export class StatusWorld {
       clock.setTimer(arrive, (random.next() * downMs * this.#story.size) / 10)
     }
     clock.setTimer(arrive, 0)
+  }
+
+  /** As far as the listener can know that. */
+  #isOnRunningNode(listener: Tracker, key: string): boolean {
+    const shown = new Set(listener.getByKey('room', key).map(({ node }) => node))
+    return this.#servers.some(
+      (each) =>
+        isAlive(each) &&
+        !each.tracker.closed &&
+        shown.has(each.tracker.id) &&
+        each.tabs.values().toArray().includes(key),
+    )
   }
 
   #isSplit(a: Server, b: Server): boolean {

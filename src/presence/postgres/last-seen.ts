@@ -54,8 +54,7 @@ export function lastSeenSchema(options: TableOptions = {}): string {
  * The writers of one table choose one of them to write. At the first user or comparison, each asks its database which table it
  * has. It writes by itself until it knows, so the first rows may be written more than once.
  *
- * The last writer of a table sets all users offline when it stops. It leaves that to the next comparison if another
- * writer has the same names of database, schema and table, or has not told them, because the table may then be in use.
+ * The last writer of a table sets the users offline when it stops, except those with a connection on a node that stays up.
  *
  * A node that stops waits until all events are saved, so end the pool in `after`. A shutdown waits until 1.5 s after its
  * `graceMs`, and `close` for a minute. Neither waits after an error that a retry cannot fix, such as a missing table. Both log the

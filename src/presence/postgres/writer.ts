@@ -76,9 +76,13 @@ export class Writer {
     this.#warn = localNodeOf(presence.tracker).warn
     this.#clock = presence.clock
     this.#background = inBackground(presence.clock)
-    this.#role = presence.reportTo(table.name, ({ topic, key, online, at, since }) => {
+    const note = ({ topic, key, online, at, since }: Row): void => {
       if (!isWanted(topic)) return
       this.#unsaved.set(idOf({ topic, key }), { topic, key, online, at, since })
+      void this.#write()
+    }
+    this.#role = presence.reportTo(table.name, note, () => {
+      this.#identifyAt = -Infinity
       void this.#write()
     })
     this.#marks = new Marks(presence, this.#role, table, isWanted, comparePeriodMs)
@@ -128,19 +132,21 @@ export class Writer {
    * Only a writer that has work asks. `pool.end()` waits for each query, so a database that hangs would otherwise hold up the stop
    * of an idle server.
    *
-   * One answer is enough. After a restart or a failover of the database, writers that ask later get another identity. They then
-   * choose a second reporter, until the earlier writers have stopped.
+   * After a restart or a failover of the database, writers that ask later get another identity. Those that see it ask again.
    */
   async #identify(): Promise<void> {
-    if (this.#presence.closed || this.#clock.now() < this.#identifyAt) return
+    if (!this.#mustIdentify) return
+    this.#identifyAt = Infinity
     const identity = await this.#table.identity()
-    if (identity === undefined) {
+    if (identity !== undefined) this.#role.identify(identity)
+    else {
       this.#identifyAt = this.#clock.now() + this.#identifyPauseMs
       this.#identifyPauseMs = Math.min(2 * this.#identifyPauseMs, MAX_IDENTIFY_PAUSE_MS)
-    } else {
-      this.#identifyAt = Infinity
-      this.#role.identify(identity)
     }
+  }
+
+  get #mustIdentify(): boolean {
+    return !this.#presence.closed && this.#clock.now() >= this.#identifyAt
   }
 
   async #compareEvery(periodMs: number): Promise<void> {
@@ -170,6 +176,7 @@ export class Writer {
       await this.#identify()
       // The mark comes first, so that whoever reads the rows of this cluster finds it too.
       await this.#marks.refresh()
+      if (this.#identifyAt === -Infinity && this.#mustIdentify) continue
       if (this.#unsaved.size === 0 && !this.#mustCompare) break
       try {
         await (this.#mustCompare ? this.#compare() : this.#saveBatch())

@@ -5,7 +5,7 @@ import type { Json, JsonObject } from '../../core/json.ts'
 import { Monitor } from '../../tracker/monitors/monitor.ts'
 import type { PresenceNode } from '../node.ts'
 import { CLAIM_TOPICS } from '../../tracker/trust/entry-kinds.ts'
-import { isSameTable, mayBeSameTable, type TableIdentity } from './table-identity.ts'
+import { isSameTable, mayHaveRestarted, type TableIdentity } from './table-identity.ts'
 
 type Local = Pick<PresenceNode, 'tracker' | 'clock' | 'progress'>
 
@@ -17,6 +17,8 @@ export interface Audience {
   readonly name: string
   /** For writers of last seen: what they know of their table by now. */
   readonly table?: () => TableIdentity
+  /** Another writer has told of a table that may be the same. */
+  readonly doubtTable?: () => void
 }
 
 /** The listeners of the event `status`. Each table of last seen is another audience. */
@@ -52,13 +54,14 @@ export interface Roles {
  * Chooses who reports the statuses to one audience. Each listener has a claim. The oldest one reports, and the next one is its
  * deputy. Each audience has its own reporter, because a server that only sends push messages cannot write a table.
  *
- * A writer gives way only to one that surely has the same table. In a doubtful case both report, and some rows are written twice.
+ * A writer counts only those that surely have the same table. In a doubtful case both report, and some rows are written twice.
  */
 export class Office {
   readonly #local: Local
   readonly #audience: Audience
   readonly #monitor = new Monitor()
   readonly #rank: number
+  #otherTables = new Set<string | null>()
   #own: { readonly ref: number; readonly meta: JsonObject } | undefined
 
   constructor(local: Local, audience: Audience) {
@@ -69,15 +72,9 @@ export class Office {
     this.#rank = Math.max(local.clock.wallNow(), ...this.#claims.map(({ rank }) => rank + 1))
   }
 
-  /** Whether a presence besides this one may report to the same audience. Its table must not be told that all users have left. */
+  /** Whether a presence besides this one reports to the same audience. */
   hasOthers(counts: (node: NodeId) => boolean = () => true): boolean {
-    const table = this.#audience.table?.()
-    return this.#claims.some(
-      (claim) =>
-        !this.#isOwn(claim) &&
-        counts(claim.node) &&
-        (table === undefined || mayBeSameTable(table, claim.table)),
-    )
+    return this.#colleagues.some((claim) => !this.#isOwn(claim) && counts(claim.node))
   }
 
   /** Brings the claim of this node up to date, and returns the roles. */
@@ -87,9 +84,8 @@ export class Office {
     const table = this.#audience.table?.()
     const own = writeClaim(this.#audience.name, table, this.#rank, progress.isFull())
     this.#write({ ...this.#own?.meta, ...own })
-    const claims = this.#claims
-      .filter((claim) => table === undefined || this.#isOwn(claim) || isSameTable(table, claim.table))
-      .sort(byPrecedence)
+    if (table !== undefined) this.#checkTable(table)
+    const claims = this.#colleagues.sort(byPrecedence)
     const [reporter] = claims
     const deputy = claims.find(({ node }) => node !== reporter?.node)
     const roles = {
@@ -116,6 +112,22 @@ export class Office {
 
   get #claims(): Claim[] {
     return this.#allClaims.filter(({ audience }) => audience === this.#audience.name)
+  }
+
+  /** The claims for the same table, with the own one. */
+  get #colleagues(): Claim[] {
+    const table = this.#audience.table?.()
+    return this.#claims.filter(
+      (claim) => table === undefined || this.#isOwn(claim) || isSameTable(table, claim.table),
+    )
+  }
+
+  /** Asks once for each other identity. If the tables are the same, both writers then have the new one. */
+  #checkTable(table: TableIdentity): void {
+    const others = this.#claims.filter((claim) => !this.#isOwn(claim) && mayHaveRestarted(table, claim.table))
+    const before = this.#otherTables
+    this.#otherTables = new Set(others.map((claim) => claim.table.instance))
+    if (!this.#otherTables.isSubsetOf(before)) this.#audience.doubtTable?.()
   }
 
   /**
@@ -186,6 +198,8 @@ function readClaim({ node, incarnation, ref, version: writtenAs, meta }: Entry<J
     isFull: isReallyFull === true,
   }
 }
+
+export const audienceOf = ({ meta }: Entry<Json>): Json | undefined => fieldsOf(meta)['audience']
 
 const fieldsOf = (value: Json | undefined): Partial<JsonObject> => (isRecord(value) ? value : {})
 

@@ -4,8 +4,10 @@ import type { Json, JsonObject } from '../../core/json.ts'
 import type { PresenceNode } from '../node.ts'
 import { CLAIM_TOPICS, NOTE_TOPICS } from '../../tracker/trust/entry-kinds.ts'
 import type { CloseHook, Diff, NodeInfo } from '../../tracker/types.ts'
+import { Monitor } from '../../tracker/monitors/monitor.ts'
+import { MAX_WAIT_MS } from '../../tracker/sync/catching-up.ts'
 import { isUserTopic } from '../arguments.ts'
-import { Notes, readNote } from '../notes.ts'
+import { idOf, Notes, readNote } from '../notes.ts'
 import type { OnlineKeys } from '../online-keys.ts'
 import { Completeness } from './completeness.ts'
 import { KeyTimes } from './key-times.ts'
@@ -20,6 +22,8 @@ const SPREAD_MS = 1_000
  * not block this node.
  */
 const MAX_REPORTS_PER_TURN = 1_000
+/** The key of a note in the topic of visits: the node of a listener closes, and its users leave with it. */
+const CLOSING = 'closing'
 /** Each tells what became of a node that was silent. */
 const OUTCOMES = ['node_up', 'node_dead', 'node_purged'] as const
 
@@ -27,7 +31,7 @@ export interface Status extends Readonly<KeyState> {
   readonly at: number
 }
 
-/** Keeps the promise of the event `status` for one audience, while a presence has a member of it. PROTOCOL.md has the rules S1 to S7. */
+/** Keeps the promise of the event `status` for one audience, while a presence has a member of it. PROTOCOL.md has the rules S1 to S8. */
 export class StatusReporter {
   readonly #local: PresenceNode
   readonly #keys: OnlineKeys
@@ -49,10 +53,18 @@ export class StatusReporter {
   #inOfficeAt = -Infinity
   #lastAt = 0
   /** What it knew when it gave up its claim. It gets no events from then on. */
-  #leaving: { readonly leaves: KeyState[]; readonly at: number; readonly wasReporting: boolean } | undefined
+  #leaving:
+    | {
+        readonly leaves: KeyState[]
+        readonly dropped: Entry<Json>[]
+        readonly at: number
+        readonly wasReporting: boolean
+      }
+    | undefined
   #tick: Timer
   #turn: Timer | undefined
   #isClosed = false
+  #isNodeClosing = false
 
   constructor(
     local: PresenceNode,
@@ -70,6 +82,7 @@ export class StatusReporter {
     this.#reminders = new Notes(local, NOTE_TOPICS.reminders, this.#settleMs)
     this.#tick = local.clock.setTimer(this.#onTick, TICK_MS)
     for (const entry of keys.all()) this.changed(entry, true)
+    for (const note of local.tracker.list(NOTE_TOPICS.reminders)) if (readNote(note)) this.#onReminder(note)
     local.tracker.on('diff', this.#onDiff).on('node_recovered', this.#onRecovered)
     for (const event of OUTCOMES) local.tracker.on(event, this.#onOutcome)
     local.closeHooks.add(this.#onNodeClosing)
@@ -91,12 +104,15 @@ export class StatusReporter {
     if (!online) this.#times.forget(entry)
   }
 
-  /** Gives up the claim. The others may do that at the same moment, so this one may still turn out to be the last (S6). */
+  /**
+   * Gives up the claim, and ends a second later. The others may do the same meanwhile, so this one may still turn out to be the last.
+   * Or its node may close, and end the users that it has spared (S6).
+   */
   leave(): void {
     if (this.#local.tracker.closed) this.#end(this.#office.hasOthers())
     else {
       this.#handOver()
-      if (!this.#office.hasOthers()) this.#end(false)
+      if (!this.#office.hasOthers() && !this.#reportLast()) this.#end(false)
     }
   }
 
@@ -241,6 +257,8 @@ export class StatusReporter {
   #knowsAllClaims(): boolean {
     const { tracker } = this.#local
     if (this.#local.catchingUp.expectsFirstSync) return false
+    // The reminder of a user can show before the node to which that user has moved.
+    if (!this.#local.readiness.hasEntries && this.#runTime < MAX_WAIT_MS) return false
     return this.#state === 'following' || this.#runTime >= SPREAD_MS || tracker.nodes().length === 1
   }
 
@@ -299,11 +317,12 @@ export class StatusReporter {
 
   #handOver(): void {
     if (this.#state === 'leaving') return
-    const leaves = [...this.#keys.all(), ...this.#keys.dropped()].map((entry) => {
+    const dropped = this.#keys.dropped()
+    const leaves = [...this.#keys.all(), ...dropped].map((entry) => {
       const isConnected = this.#local.has(entry.topic, entry.key)
       return { entry, online: false, since: isConnected ? this.#times.now : this.#times.leftAt(entry) }
     })
-    this.#leaving = { leaves, at: this.#runTime, wasReporting: this.#state === 'reporting' }
+    this.#leaving = { leaves, dropped, at: this.#runTime, wasReporting: this.#state === 'reporting' }
     this.#local.tracker.off('diff', this.#onDiff).off('node_recovered', this.#onRecovered)
     for (const event of OUTCOMES) this.#local.tracker.off(event, this.#onOutcome)
     this.#office.leave()
@@ -314,30 +333,62 @@ export class StatusReporter {
   }
 
   readonly #onNodeClosing: CloseHook = () => {
+    const { tracker, progress, catchingUp } = this.#local
+    const { id } = tracker
+    this.#isNodeClosing = true
+    try {
+      tracker.track(new Monitor(), NOTE_TOPICS.visits, CLOSING, {})
+    } catch {
+      // A limit has refused it. Then only a user who is on two closing nodes may stay online.
+    }
     this.#handOver()
-    const { id } = this.#local.tracker
-    const { progress, catchingUp } = this.#local
+    // A user who has just left may have returned, with a write that is still on its way.
+    const exchanges = this.#office.hasOthers() || this.#keys.held().some(({ node }) => node !== id)
     const head = progress.headOf(id)
     const isReached = (node: NodeId): boolean => catchingUp.hasReached(node, head)
-    return { exchanges: this.#office.hasOthers(), finish: () => this.#end(this.#office.hasOthers(isReached)) }
+    return { exchanges, finish: () => this.#end(this.#office.hasOthers(isReached)) }
   }
 
-  /** The last listener reports everybody as offline, because nobody would report that they leave. */
+  /** Returns a function that tells whether a user has a connection on a node that stays up. */
+  #staying(): (entry: Entry<Json>) => boolean {
+    const { tracker, nodeInfo } = this.#local
+    const closing = new Set(tracker.getByKey(NOTE_TOPICS.visits, CLOSING).map(({ node }) => node))
+    if (this.#isNodeClosing) closing.add(tracker.id)
+    const staysUp = ({ node }: Entry<Json>): boolean => !closing.has(node) && nodeInfo(node)?.status === 'up'
+    const dropped = new Set(this.#leaving?.dropped.filter(staysUp).map(idOf))
+    return (entry) => dropped.has(idOf(entry)) || tracker.getByKey(entry.topic, entry.key).some(staysUp)
+  }
+
   #end(hasSuccessor: boolean): void {
     if (this.#isClosed) return
     this.#local.closeHooks.delete(this.#onNodeClosing)
     this.#isClosed = true
     this.#tick.cancel()
     this.#turn?.cancel()
-    // This node takes itself for the last listener, and reports everybody as offline. If another one has only answered
-    // late, the empty reminder makes it correct these reports (S6).
+    // This node takes itself for the last listener. If another one has only answered late, the empty reminder makes it
+    // correct its reports.
     if (!hasSuccessor) this.#reminders.write({})
     this.#reminders.close()
-    if (hasSuccessor || this.#leaving === undefined) return
+    if (!hasSuccessor) this.#reportLast()
+  }
+
+  /** The last listener reports the users of the nodes that close as offline (S6). Returns whether it has spared others. */
+  #reportLast(): boolean {
+    if (this.#leaving === undefined) return false
     const { leaves, wasReporting } = this.#leaving
-    for (const leave of leaves) this.#queue(leave)
+    const stays = this.#staying()
+    const { spared = [], gone = [] } = Object.groupBy(leaves, ({ entry }) =>
+      stays(entry) ? 'spared' : 'gone',
+    )
+    for (const leave of gone) this.#queue(leave)
     const isOwed = (change: Change): boolean =>
-      !wasReporting || change.isDoubted || this.#recent.isDue(change)
-    this.#report(this.#recent.all.filter(isOwed).flatMap((change) => this.#statusesOf(change)))
+      (!wasReporting || change.isDoubted || this.#recent.isDue(change)) &&
+      (change.online || !stays(change.entry))
+    const changes = this.#recent.all
+    const statuses = changes.filter(isOwed).flatMap((change) => this.#statusesOf(change))
+    for (const change of changes) change.isDoubted = false
+    this.#leaving = { ...this.#leaving, leaves: spared, wasReporting: true }
+    this.#report(statuses)
+    return spared.length > 0
   }
 }

@@ -34,5 +34,6 @@ export function combined(identities: readonly TableIdentity[]): TableIdentity {
 export const isSameTable = (a: TableIdentity, b: TableIdentity): boolean =>
   a.instance !== null && a.instance === b.instance
 
-export const mayBeSameTable = (a: TableIdentity, b: TableIdentity): boolean =>
-  a.place === null || b.place === null || a.place === b.place
+/** A database server that has restarted looks like another one, to a writer that has asked before. */
+export const mayHaveRestarted = (a: TableIdentity, b: TableIdentity): boolean =>
+  a.place !== null && a.place === b.place && a.instance !== b.instance

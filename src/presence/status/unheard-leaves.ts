@@ -1,0 +1,128 @@
+import { ChurnMap } from '../../base/churn-map.ts'
+import { outsideRequests } from '../../base/context.ts'
+import type { Timer } from '../../base/time/clock.ts'
+import { inBackground } from '../../base/time/system.ts'
+import type { Entry } from '../../core/frame.ts'
+import type { Json } from '../../core/json.ts'
+import { Monitor } from '../../tracker/monitors/monitor.ts'
+import { CLAIM_TOPICS, NOTE_TOPICS } from '../../tracker/trust/entry-kinds.ts'
+import type { Diff } from '../../tracker/types.ts'
+import { isUserTopic } from '../arguments.ts'
+import type { PresenceNode } from '../node.ts'
+import { idOf, Notes } from '../notes.ts'
+import { audienceOf } from './office.ts'
+
+const SWEEP_MS = 1_000
+
+interface Leave {
+  readonly entry: Entry<Json>
+  /** By `clock.now()`, and in ms since the epoch. */
+  readonly at: number
+  readonly since: number
+  /** That of its reminder, once it is written. */
+  monitor?: Monitor
+}
+
+const followed = new WeakSet<object>()
+
+/**
+ * While an audience has lost its last listener, writes a reminder of each user who leaves this node. So the next listener can report
+ * them (S8). It runs until the node closes, because users stay when their presence closes.
+ */
+export class UnheardLeaves {
+  readonly #local: PresenceNode
+  readonly #settleMs: number
+  readonly #reminders: Notes
+  /** The last leave of each key. While somebody listens, only the recent ones, which that listener may miss if it closes now. */
+  readonly #leaves = new ChurnMap<string, Leave>()
+  /** The audiences that have had a listener, and have none now. */
+  readonly #vacant = new Set<Json | undefined>()
+  /** When the last of them got a listener again. */
+  #takenAt = -Infinity
+  #hasWarned = false
+  #sweep: Timer | undefined
+
+  /** Idempotent. */
+  static follow(local: PresenceNode, graceMs: number): void {
+    if (followed.has(local.tracker)) return
+    followed.add(local.tracker)
+    const leaves = new UnheardLeaves(local, graceMs)
+    local.tracker.on('diff', (diff) => leaves.#apply(diff)).once('close', () => leaves.#sweep?.cancel())
+  }
+
+  private constructor(local: PresenceNode, graceMs: number) {
+    this.#local = local
+    this.#settleMs = local.options.downPeriodMs + graceMs
+    this.#reminders = new Notes(local, NOTE_TOPICS.reminders, this.#settleMs)
+  }
+
+  #apply({ node, joins, leaves }: Diff): void {
+    const { tracker, clock } = this.#local
+    if (tracker.closed) return
+    if (joins.some(isClaim) || leaves.some(isClaim)) this.#reviewAudiences(leaves.filter(isClaim))
+    if (node !== tracker.id || this.#vacant.size + tracker.count(CLAIM_TOPICS.status) === 0) return
+    for (const entry of leaves.filter(({ topic }) => isUserTopic(topic))) {
+      const leave = { entry, at: clock.now(), since: Math.floor(clock.wallNow()) }
+      this.#forget(entry)
+      this.#leaves.set(idOf(entry), leave)
+      if (this.#vacant.size > 0) this.#remindOf(leave)
+      this.#sweepSoon()
+    }
+    if (this.#leaves.size > 0) for (const entry of joins) this.#forget(entry)
+  }
+
+  #reviewAudiences(ended: readonly Entry<Json>[]): void {
+    const { tracker, clock } = this.#local
+    const wasVacant = this.#vacant.size > 0
+    for (const claim of ended) this.#vacant.add(audienceOf(claim))
+    for (const claim of tracker.list(CLAIM_TOPICS.status)) this.#vacant.delete(audienceOf(claim))
+    if (this.#vacant.size > 0) for (const leave of this.#leaves.values()) this.#remindOf(leave)
+    else if (wasVacant) this.#takenAt = clock.now()
+  }
+
+  #remindOf(leave: Leave): void {
+    if (leave.monitor !== undefined) return
+    const monitor = new Monitor()
+    if (this.#reminders.tellOf(leave.entry, { since: leave.since }, monitor) !== undefined)
+      leave.monitor = monitor
+  }
+
+  #forget(entry: Entry<Json>): void {
+    const leave = this.#leaves.get(idOf(entry))
+    this.#leaves.delete(idOf(entry))
+    leave?.monitor?.close()
+  }
+
+  #sweepSoon(): void {
+    const clock = inBackground(this.#local.clock)
+    this.#sweep ??= outsideRequests(() => clock.setTimer(() => this.#onSweep(), SWEEP_MS))
+  }
+
+  #onSweep(): void {
+    const { tracker, clock, options } = this.#local
+    this.#sweep = undefined
+    if (tracker.closed) return
+    const [now, isVacant] = [clock.now(), this.#vacant.size > 0]
+    const isAwaited = isVacant || now < this.#takenAt + this.#settleMs
+    for (const leave of this.#leaves.values()) {
+      // The rate of writes may have refused it.
+      if (isVacant) this.#remindOf(leave)
+      const keptMs = isAwaited && leave.monitor !== undefined ? options.permdownPeriodMs : this.#settleMs
+      if (now < leave.at + keptMs) continue
+      if (isVacant && leave.monitor === undefined) this.#warnOfLoss()
+      this.#forget(leave.entry)
+    }
+    this.#hasWarned &&= isVacant
+    if (this.#leaves.size > 0) this.#sweepSoon()
+  }
+
+  #warnOfLoss(): void {
+    if (this.#hasWarned) return
+    this.#hasWarned = true
+    this.#local.warn(
+      'the last listener of the event status, or the last writer of a table of last seen, has closed. This node has no room for further users who leave, so the next one will not report them. Correct your table when presence.authoritative is true, as recordLastSeen does',
+    )
+  }
+}
+
+const isClaim = ({ topic }: Entry<Json>): boolean => topic === CLAIM_TOPICS.status
