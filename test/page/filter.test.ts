@@ -43,3 +43,30 @@ test('what a filter leaves whole stays the same object, so it is not drawn again
   expect(filterServices(services, { q: 'abba' })).toEqual([empty])
   expect(filterServices(services, { q: 'abba', zone: 'x' })).toEqual([])
 })
+
+const shards = servicesOf(
+  [
+    instance({ id: 'N1/5/12', metadata: { shard: 177, follows: 'N1/5/1' } }),
+    instance({ id: 'N1/5/1', metadata: { shard: 17, old_shard: 177 } }),
+    instance({ id: 'N1/5/20', metadata: { Shard: '177-B' }, reason: 'code=503' }),
+  ],
+  [],
+  [node()],
+  [],
+)
+
+test.each([
+  ['N1/5/1', ['N1/5/1']],
+  ['…N1/…/1', ['N1/5/1']],
+  ['N1/5/12', ['N1/5/12']],
+  ['N1/5/2', []],
+  ['shard=', ['N1/5/12', 'N1/5/1', 'N1/5/20']],
+  ['shard=177', ['N1/5/12']],
+  ['mail shard=177-B', ['N1/5/20']],
+  ['code=503', ['N1/5/20']],
+  ['constructor=1', []],
+])('%s, typed letter by letter, finds %j', (q, ids) => {
+  const search = searchIn(shards, filterServices)
+  for (let length = 0; length < q.length; length++) search({ q: q.slice(0, length) })
+  expect(search({ q }).flatMap(({ rows }) => rows.map((row) => row.instance.id))).toEqual(ids)
+})

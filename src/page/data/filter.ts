@@ -35,28 +35,47 @@ export type NoteOf = (row: InstanceRow) => string | undefined
 /** A filter, read once for all rows. '' matches everything. */
 type Criteria = Readonly<Record<Exclude<keyof Filter, 'q'>, string>> & {
   readonly words: readonly Word[]
+  /** The instance whose whole id is one of the words. Others may mention that id, but are not meant. */
+  readonly id: string | undefined
   readonly noteOf: NoteOf | undefined
 }
 
-const criteriaOf = (
+function criteriaOf(
   { q, state = '', version = '', zone = '', node = '' }: Filter,
+  allRows: () => readonly InstanceRow[],
   noteOf?: NoteOf,
-): Criteria => ({
-  words: wordsOf(q),
-  noteOf,
-  state,
-  version,
-  zone,
-  node,
-})
+): Criteria {
+  const words = wordsOf(q)
+  const whole = words.filter(({ isWhole }) => isWhole).map(({ letters }) => letters)
+  const named =
+    whole.length === 0
+      ? undefined
+      : allRows().find(({ instance }) => whole.includes(instance.id.toLowerCase()))
+  return { words, id: named?.instance.id, noteOf, state, version, zone, node }
+}
 
-function passes(row: InstanceRow, { words, noteOf, state, version, zone, node }: Criteria): boolean {
+/** Whether the metadata has the value of a word such as `shard=177`. Undefined: it has no such field. */
+function hasField({ instance }: InstanceRow, { letters }: Word): boolean | undefined {
+  const at = letters.indexOf('=')
+  if (at < 1) return undefined
+  const [name, wanted] = [letters.slice(0, at), letters.slice(at + 1)]
+  const field = Object.entries(instance.metadata).find(([key]) => key.toLowerCase() === name)
+  if (field === undefined) return undefined
+  const [, value] = field
+  // The user has not typed the value yet.
+  if (wanted === '') return true
+  return (typeof value === 'string' ? value : JSON.stringify(value)).toLowerCase() === wanted
+}
+
+function passes(row: InstanceRow, { words, id, noteOf, state, version, zone, node }: Criteria): boolean {
   const { instance, nodeName } = row
+  if (id !== undefined && instance.id !== id) return false
   if (state && stateOf(row) !== state) return false
   if ((version && instance.version !== version) || (zone && instance.zone !== zone)) return false
   if (node && instance.node !== node && nodeName !== node) return false
   for (const word of words)
-    if (!hasWord(searchableOf(row), word) && !isInText(noteOf?.(row) ?? '', word)) return false
+    if (!(hasField(row, word) ?? (hasWord(searchableOf(row), word) || isInText(noteOf?.(row) ?? '', word))))
+      return false
   return true
 }
 
@@ -79,7 +98,13 @@ export const filterRows = (
   rows: readonly InstanceRow[],
   filter: Filter,
   noteOf?: NoteOf,
-): readonly InstanceRow[] => (isFiltering(filter) ? keep(rows, criteriaOf(filter, noteOf)) : rows)
+): readonly InstanceRow[] =>
+  isFiltering(filter)
+    ? keep(
+        rows,
+        criteriaOf(filter, () => rows, noteOf),
+      )
+    : rows
 
 /**
  * The services that have matching instances, each with only those. A service without instances matches by its name and health. A service
@@ -87,7 +112,7 @@ export const filterRows = (
  */
 export function filterServices(services: readonly Service[], filter: Filter): readonly Service[] {
   if (!isFiltering(filter)) return services
-  const criteria = criteriaOf(filter)
+  const criteria = criteriaOf(filter, () => services.flatMap(({ rows }) => rows))
   const isWordsOnly = !isFiltering({ ...filter, q: '' })
   const hasWords = wordMatcher(filter.q)
   const found: Service[] = []
@@ -107,8 +132,12 @@ export function filterServices(services: readonly Service[], filter: Filter): re
 /** Results that `searchIn` keeps. Each may have all rows. */
 const MAX_RESULTS = 32
 
+/** Whether `q` can find only what `before` has found. That is not so with ids and fields: `shard=17` does not find `shard=177`. */
+const narrows = (q: string, before: string): boolean =>
+  q === before || (q.startsWith(before) && !/[=/]/.test(q))
+
 /**
- * Filters one list again and again while the user types. A further letter can only remove items, so it searches only the result
+ * Filters one list again and again while the user types. Most further letters can only remove items, so it searches only the result
  * before it. Deleting a letter returns to a result that is known.
  */
 export function searchIn<Item>(
@@ -120,7 +149,7 @@ export function searchIn<Item>(
   return (filter) => {
     const q = filter.q?.toLowerCase() ?? ''
     const choices = JSON.stringify(FILTER_FIELDS.map((field) => field !== 'q' && filter[field]))
-    results = results.filter((result) => result.choices === choices && q.startsWith(result.q))
+    results = results.filter((result) => result.choices === choices && narrows(q, result.q))
     const last = results.at(-1)
     if (last?.q === q) return last.items
     const items = apply(last?.items ?? all, filter)

@@ -1,6 +1,7 @@
 import type { LeverKind } from '../../registry/api/levers.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
 import { isAddedByLever, isUsable, stateOf, usableCount, type InstanceRow, type Service } from './catalog.ts'
+import { shortIdOf } from './describe-instance.ts'
 import { counted, number } from './format.ts'
 import type { Params } from './route.ts'
 
@@ -198,8 +199,8 @@ function describeInstance(lever: LeverData, services: readonly Service[]): strin
   if (textOf(lever, 'instance') === undefined) return undefined
   const row = services.flatMap(({ rows }) => rows).find(matcherOf(lever))
   if (row === undefined) return undefined
-  const { name, version, address } = row.instance
-  return `${name} ${version} on ${row.nodeName}${address === undefined ? '' : ` at ${address}`}`
+  const { id, name, version, address } = row.instance
+  return `${name} ${version} on ${row.nodeName}${address === undefined ? `, id ${shortIdOf(id)}` : ` at ${address}`}`
 }
 
 /** `Take out of service: service Mail, node post-1`. */

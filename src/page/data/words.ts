@@ -11,11 +11,15 @@ export interface Word {
   readonly letters: string
   /** Whether it begins with a letter or a digit. Any other word, such as `:8080`, matches anywhere. */
   readonly needsStart: boolean
+  /** Whether it is the id of an instance, or `field=value`. Then it is not the start of a word: `n/7/1` does not find `n/7/12`. */
+  readonly isWhole: boolean
   /** Whether it follows a negation. Only then it matches a negated word: `ready` does not find `not ready`. */
   readonly isNegated: boolean
 }
 
 const NEGATIONS = ['not', 'none']
+/** The end of an id, also in the form of `shortIdOf`, or a field with its value. */
+const WHOLE = /\/(?:\d+|…)\/\d+$|.=./
 
 /** Takes the code of a character in lower case. Other scripts do not count, because some have no spaces between words. */
 const isLetterOrDigit = (code: number): boolean => (code >= 97 && code <= 122) || (code >= 48 && code <= 57)
@@ -33,6 +37,7 @@ export const wordsOf = (q = ''): readonly Word[] =>
   (q.toLowerCase().match(/\S+/g) ?? []).map((letters, at, all) => ({
     letters,
     needsStart: isLetterOrDigit(letters.charCodeAt(0)),
+    isWhole: WHOLE.test(letters),
     isNegated: NEGATIONS.includes(all[at - 1] ?? ''),
   }))
 
@@ -44,9 +49,11 @@ export const joinValues = (values: readonly (string | number | false | null | un
     .toLowerCase()
 
 /** Whether a word of a text in lower case begins with this word. */
-export function isInText(text: string, { letters, needsStart, isNegated }: Word): boolean {
-  for (let at = text.indexOf(letters); at >= 0; at = text.indexOf(letters, at + 1))
+export function isInText(text: string, { letters, needsStart, isWhole, isNegated }: Word): boolean {
+  for (let at = text.indexOf(letters); at >= 0; at = text.indexOf(letters, at + 1)) {
+    if (isWhole && isLetterOrDigit(text.charCodeAt(at + letters.length))) continue
     if (!needsStart || (startsWord(text, at) && (isNegated || !followsNegation(text, at)))) return true
+  }
   return false
 }
 

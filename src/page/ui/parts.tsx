@@ -152,10 +152,16 @@ export function Copy({ text, what }: { readonly text?: string; readonly what: st
   )
 }
 
-/** A value that people paste elsewhere, with its button. */
+/** Ids and addresses differ in their ends. `.copyable` in the style sheet leaves room for this many characters. */
+const END_LENGTH = 10
+
+/** A value that people paste elsewhere, with its button. If it does not fit, it is shortened in the middle. */
 export const Copyable = ({ text, what }: { readonly text: string; readonly what: string }): VNode => (
   <span class="copyable">
-    <code title={text}>{text}</code>
+    <code title={text}>
+      <span>{text.slice(0, -END_LENGTH)}</span>
+      {text.slice(-END_LENGTH)}
+    </code>
     <Copy text={text} what={what} />
   </span>
 )

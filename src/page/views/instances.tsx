@@ -125,7 +125,7 @@ export function Instances({
         {rows.length > 0 && (
           <FilterBar
             rows={rows}
-            hint="node, address, id, metadata…"
+            hint="node, address, id, shard=177…"
             onChange={changeFilter}
             result={`${isFiltering(params) ? `${number(shown.length)} of ` : ''}${counted(rows.length, 'instance')}`}
           />

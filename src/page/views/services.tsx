@@ -83,7 +83,7 @@ export function ServicesView(): VNode {
       <div class="panel">
         <FilterBar
           rows={rows}
-          hint="name, node, address, id, metadata…"
+          hint="name, node, address, id, shard=177…"
           result={`${size}${isFiltering(params) ? ' found' : ''}`}
         />
         <Table

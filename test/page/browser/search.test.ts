@@ -74,6 +74,29 @@ describePage('the filter finds what the page shows', (fixture) => {
     }
   })
 
+  test('a whole id opens its own instance, and a field of the metadata needs its exact value', async () => {
+    const all = Array.from({ length: 30 }, (_, at) =>
+      fixture().hub.register({ ...MAIL, address: `a:${at + 1}`, metadata: { shard: at + 1 } }),
+    )
+    const { id } = all[0]!.instance
+    const longer = all.find(({ instance }) => instance.id !== id && instance.id.startsWith(id))!
+    // What is wrong comes first, so the page would open this one.
+    longer.setState('unready')
+    const driver = await fixture().open({
+      hash: '#/services/SendMail',
+      viewport: { width: 320, height: 700 },
+    })
+    await expectFound(driver, 'Instances', 3, id, ['a:1'])
+    const link = driver.page.getByRole('link', { name: 'Take out of service…' })
+    expect(new URLSearchParams((await link.getAttribute('href'))!).get('instance')).toBe(id)
+    const [isShortened, isEndSeen] = await driver.page.evaluate<boolean[]>(`((code) => [
+      code.firstChild.scrollWidth > code.firstChild.clientWidth, code.scrollWidth <= code.clientWidth + 1,
+    ])(document.querySelector('code[title="${id}"]'))`)
+    expect([isShortened, isEndSeen]).toEqual([true, true])
+    await expectFound(driver, 'Instances', 3, 'shard=1', ['a:1'])
+    await expectFound(driver, 'Instances', 3, 'shard=17', ['a:17'])
+  })
+
   test('"ready" finds neither "unready", nor "already", nor "not ready"', async () => {
     const { hub } = fixture()
     const reasons = { Taken: 'port already in use', Waiting: 'database not ready' }
