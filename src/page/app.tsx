@@ -9,8 +9,8 @@ import { Banners, Header } from './ui/header.tsx'
 import { PageContext } from './ui/page-context.ts'
 import { Empty, Panel, ViewTitle } from './ui/parts.tsx'
 import { keepReadToken, readToken, TokenForm } from './ui/token-form.tsx'
-import { useDoctor } from './ui/use-doctor.ts'
 import { useRoute } from './ui/use-route.ts'
+import { useSurvey } from './ui/use-survey.ts'
 import { ClusterView } from './views/cluster.tsx'
 import { EventsView } from './views/events.tsx'
 import { AbandonedLevers } from './views/lever-notes.tsx'
@@ -34,7 +34,8 @@ export function App({
   const { link, status, instances, stale, nodes, levers, abandoned, events } = state
   const [route, setParams] = useRoute()
   const [adminToken, setAdminToken] = useState('')
-  const doctor = useDoctor(api, state)
+  const showsDoctor = route.view === 'cluster' || (route.view === 'nodes' && route.subject !== '')
+  const doctor = useSurvey(() => api.examine(), state, showsDoctor)
   const unavailable = status?.unavailable.map(({ name }) => name) ?? []
   const services = useMemo(
     () => instances && nodes && servicesOf(instances, stale, nodes, unavailable, status?.frozen),
@@ -71,6 +72,7 @@ export function App({
             value={{
               api,
               store,
+              link,
               status,
               services,
               nodes,

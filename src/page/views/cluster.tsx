@@ -7,21 +7,23 @@ import { endOf, labelsOf } from '../data/labels.ts'
 import { hrefOf } from '../data/route.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Empty, Panel, Tag, ViewTitle } from '../ui/parts.tsx'
+import { SurveyDoubt } from '../ui/survey-age.tsx'
 import { Calls } from './calls.tsx'
-import { DoctorControl, DoctorNote, Findings } from './findings.tsx'
+import { DoctorControl, Findings } from './findings.tsx'
 
 /** The findings of the doctor, a picture of the connections, and the calls. */
 export function ClusterView(): VNode {
-  const { value: examination, isRunning, doubt } = usePage().doctor
+  const { doctor } = usePage()
+  const { value: examination, isAsking, doubt } = doctor
   const waiting = (
-    <Empty>{isRunning ? 'The doctor asks every node for its view.' : 'The doctor has no result yet.'}</Empty>
+    <Empty>{isAsking ? 'The doctor asks every node for its view.' : 'The doctor has no result yet.'}</Empty>
   )
   return (
     <>
       <ViewTitle title="Cluster">
         <DoctorControl />
       </ViewTitle>
-      <DoctorNote />
+      <SurveyDoubt survey={doctor} />
       <div class="columns">
         <Panel title="Findings">
           {examination === undefined ? (

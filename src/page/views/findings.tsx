@@ -1,16 +1,12 @@
 import { Fragment, type VNode } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import type { Finding } from '../../registry/operations/doctor/types.ts'
-import { duration, nodeLabel, number, timeOfDay, type Tone } from '../data/format.ts'
-import { clock } from '../ui/clock.ts'
+import { nodeLabel, number, type Tone } from '../data/format.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Facts, NodeLink, ServiceLink, Tag } from '../ui/parts.tsx'
+import { SurveyAge } from '../ui/survey-age.tsx'
 import { useKeptFocus } from '../ui/use-kept-focus.ts'
 
-/** A view that opens uses an examination of this age, and does not ask all nodes again. */
-const MAX_AGE_MS = 30_000
-/** Time from a change to the next examination. It is also the shortest pause between two, while changes go on. */
-const SETTLE_MS = 3_000
 const MAX_FINDINGS = 50
 const MAX_NODE_LINKS = 10
 
@@ -20,41 +16,14 @@ const TONES: Readonly<Record<Finding['severity'], Tone>> = {
   info: 'neutral',
 }
 
-/** The button that runs the doctor, and the time of its last run. It runs the doctor when it appears, and after a change. */
+/** The button that runs the doctor, and the age of its result. */
 export function DoctorControl(): VNode {
-  const { value, error, isRunning, doubt, run } = usePage().doctor
-  useEffect(() => run(MAX_AGE_MS), [])
-  const isDue = doubt === 'changed' && !isRunning && !document.hidden
-  useEffect(() => {
-    const timer = isDue ? clock.setTimer(() => run(), SETTLE_MS) : undefined
-    return () => timer?.cancel()
-  }, [isDue])
-  const last =
+  const { doctor } = usePage()
+  const { value } = doctor
+  const who =
     value &&
-    `${number(value.views.length)} of ${number(value.views.length + value.unanswered.length)} nodes answered at ${timeOfDay(value.at)}, in ${duration(value.tookMs)}${value.confirmed ? '' : '. There was no time to ask twice.'}`
-  return (
-    <p class="doctor">
-      <span role="status" class={error && !isRunning ? 'error' : 'soft'}>
-        {isRunning ? 'Asking all nodes…' : (error ?? last)}
-      </span>
-      <button type="button" aria-disabled={isRunning} onClick={() => run()}>
-        Run the doctor
-      </button>
-    </p>
-  )
-}
-
-/** Says that the result of the doctor may be out of date. */
-export function DoctorNote(): VNode | undefined {
-  const { value, doubt } = usePage().doctor
-  if (value === undefined || doubt === undefined) return undefined
-  const time = timeOfDay(value.at)
-  const notes = {
-    offline: `The doctor ran at ${time}. While the page is offline, it does not know whether this result still holds.`,
-    changed: `The cluster has changed since the doctor ran at ${time}. The page runs it again.`,
-    old: `This result is old: the doctor ran at ${time}. Run it again.`,
-  }
-  return <p class="banner warn">{notes[doubt]}</p>
+    `${value.confirmed ? '' : 'There was no time to ask twice. '}${number(value.views.length)} of ${number(value.views.length + value.unanswered.length)} nodes`
+  return <SurveyAge survey={doctor} who={who} button="Run the doctor" />
 }
 
 /** Tells findings apart from one examination to the next. Their texts cannot, because they have times and counts. */

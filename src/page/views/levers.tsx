@@ -6,15 +6,15 @@ import type { Examination } from '../../registry/operations/doctor/types.ts'
 import { duration, nodeLabel, sentence, timeOfDay } from '../data/format.ts'
 import { withLabel } from '../data/lever-form.ts'
 import { impactOf, isForCluster, textOf, whereOf } from '../data/lever-kinds.ts'
-import { fingerprintOf } from '../data/node-health.ts'
 import { isTokenRefused, messageOf, ReadError } from '../data/read-error.ts'
 import type { Params } from '../data/route.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Empty, Facts, Panel, ViewTitle } from '../ui/parts.tsx'
 import { Question, type Action } from '../ui/question.tsx'
+import { SurveyAge, SurveyDoubt } from '../ui/survey-age.tsx'
 import { TokenForm } from '../ui/token-form.tsx'
 import { useKeptFocus } from '../ui/use-kept-focus.ts'
-import { useRead, type Reading } from '../ui/use-read.ts'
+import { useSurvey, type Survey } from '../ui/use-survey.ts'
 import { LeverForm, type Draft } from './lever-form.tsx'
 import { Description, UnknownName, useIdleWarning } from './lever-notes.tsx'
 
@@ -29,22 +29,8 @@ interface Note {
 
 /** An action that resolves with its note. */
 type LeverAction = Omit<Action, 'run' | 'details'> & {
-  readonly details: (survey: Reading<Examination>) => VNode
+  readonly details: (survey: Survey<Examination>) => VNode
   readonly run: () => Promise<Note>
-}
-
-/**
- * Asks all nodes for their administrators: when a question opens or closes, and when a node changes. A node can also reload
- * its list, which no event tells, so it asks every 30 s too.
- */
-function useSurvey(isAsking: boolean): Reading<Examination> {
-  const { api, nodes, levers } = usePage()
-  return useRead(() => api.examine(OBEDIENCE_SURVEY_MS), {
-    key: isAsking || levers?.some(isForCluster) ? 'survey' : undefined,
-    revision: `${isAsking} ${fingerprintOf(nodes)}`,
-    minIntervalMs: 5_000,
-    everyMs: 30_000,
-  })
 }
 
 /** Says which nodes obey the levers of an author. */
@@ -53,11 +39,12 @@ function Obeying({
   survey,
 }: {
   readonly author: string
-  readonly survey: Reading<Examination>
+  readonly survey: Survey<Examination>
 }): VNode {
   if (survey.error !== undefined)
     return <p class="banner warn">It is not known which nodes obey the lever: {sentence(survey.error)}</p>
-  if (survey.value === undefined) return <p class="soft">Asking which nodes obey the lever…</p>
+  if (survey.value === undefined || survey.doubt === 'old')
+    return <p class="soft">Asking which nodes obey the lever…</p>
   const { ignoring, unknown, text } = obedienceOf(survey.value, author)
   // A node gets a lever only from its author. So while that is gone, a list of administrators proves nothing.
   if (!survey.value.views.some(({ id }) => id === author))
@@ -76,11 +63,12 @@ function Obeying({
 
 /** The levers in force. Who has the admin token can pull and release them, each after a question. */
 export function LeversView(): VNode {
-  const { api, store, levers, adminToken, setAdminToken, route, setParams } = usePage()
+  const page = usePage()
+  const { api, store, levers, adminToken, setAdminToken, route, setParams } = page
   const [action, setAction] = useState<LeverAction>()
   const [refusal, setRefusal] = useState('')
   const [note, setNote] = useState<Note>()
-  const survey = useSurvey(action !== undefined)
+  const survey = useSurvey(() => api.examine(OBEDIENCE_SURVEY_MS), page)
   const isNoteTrue = note?.lever === undefined || levers?.some(({ id }) => id === note.lever)
   useKeptFocus()
   // A filled form invites a second pull. An answer may come late, when the user is typing the next lever.
@@ -137,6 +125,7 @@ export function LeversView(): VNode {
         <p role="status" class={note?.isError ? 'error' : 'soft'}>
           {isNoteTrue && note?.text}
         </p>
+        <SurveyAge survey={survey} />
       </ViewTitle>
       <div class="columns">
         <Panel title="In force">
@@ -193,6 +182,7 @@ export function LeversView(): VNode {
           )}
         </Panel>
       </div>
+      <SurveyDoubt survey={survey} />
       {action && (
         <Question
           action={{ ...action, details: action.details(survey), run: () => perform(action) }}
@@ -205,7 +195,7 @@ export function LeversView(): VNode {
 }
 
 /** What a lever would do. It follows the cluster, because an instance may fail while the question is open. */
-function Review({ draft, survey }: { readonly draft: Draft; readonly survey: Reading<Examination> }): VNode {
+function Review({ draft, survey }: { readonly draft: Draft; readonly survey: Survey<Examination> }): VNode {
   const { services, status } = usePage()
   const impact = useMemo(() => impactOf(draft, services), [draft, services])
   const warning = useIdleWarning(draft)

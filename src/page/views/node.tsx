@@ -8,9 +8,10 @@ import { healthOfNode, type Belief } from '../data/node-health.ts'
 import { hrefOf } from '../data/route.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Copyable, Empty, Facts, NodeLink, Panel, Tag, ViewTitle } from '../ui/parts.tsx'
+import { SurveyDoubt } from '../ui/survey-age.tsx'
 import { Table, type Column } from '../ui/table.tsx'
 import { useRead } from '../ui/use-read.ts'
-import { DoctorControl, DoctorNote, Findings } from './findings.tsx'
+import { DoctorControl, Findings } from './findings.tsx'
 import { BY_SERVICE, Instances } from './instances.tsx'
 import { NODE_REFRESH_MS, NodeHealth, useFreshNodes } from './nodes.tsx'
 
@@ -32,10 +33,8 @@ export function NodeView({ id }: { readonly id: string }): VNode {
 
 function KnownNode({ node }: { readonly node: NodeInfo }): VNode {
   const { id, name, self, zone, library, addresses, silentMs } = node
-  const {
-    services,
-    doctor: { value: examination },
-  } = usePage()
+  const { services, doctor } = usePage()
+  const examination = doctor.value
   const rows = useMemo(
     () => services.flatMap((service) => service.rows.filter(({ instance }) => instance.node === id)),
     [services, id],
@@ -53,7 +52,7 @@ function KnownNode({ node }: { readonly node: NodeInfo }): VNode {
           Take the node out of service…
         </a>
       </ViewTitle>
-      <DoctorNote />
+      <SurveyDoubt survey={doctor} />
       <div class="columns">
         <Panel title="Node">
           <Facts

@@ -1,16 +1,16 @@
 import type { VNode } from 'preact'
-import { useMemo, useState } from 'preact/hooks'
+import { useMemo } from 'preact/hooks'
 import { noteOn, PARTIAL_SUMS, waysOf } from '../../registry/api/describe-member.ts'
 import type { PubSubMember, PubSubStatus } from '../../registry/operations/doctor/types.ts'
-import { counted, duration, nodeLabel, number, timeOfDay } from '../data/format.ts'
-import { fingerprintOf } from '../data/node-health.ts'
+import { counted, duration, nodeLabel, number } from '../data/format.ts'
 import { hrefOf } from '../data/route.ts'
 import { wordMatcher } from '../data/words.ts'
 import { FilterBar } from '../ui/filter-bar.tsx'
 import { usePage } from '../ui/page-context.ts'
 import { Empty, Link, NodeLink, Panel, Tag, ViewTitle } from '../ui/parts.tsx'
+import { SurveyAge, SurveyDoubt } from '../ui/survey-age.tsx'
 import { Table, type Column } from '../ui/table.tsx'
-import { useRead } from '../ui/use-read.ts'
+import { useSurvey } from '../ui/use-survey.ts'
 
 type Figures = Pick<PubSubMember, 'waiting' | 'waitingBytes' | 'behindMs' | 'dropped'>
 type Member = PubSubMember & { readonly name: string }
@@ -76,31 +76,17 @@ const valuesOf = (member: Member): string[] => [
 const rankOf = ({ behind, dropped, lost }: Member): number =>
   2 * Number(behind) + Number(Boolean(dropped || lost))
 
-/** The members of all pubsubs, or the members and pairs of the one with this name. It asks every node, so never on a timer. */
+/** The members of all pubsubs, or the members and pairs of the one with this name. */
 export function PubSubsView({ name }: { readonly name: string }): VNode {
-  const { api, nodes } = usePage()
-  const [clicks, setClicks] = useState(0)
-  const [isAsking, setAsking] = useState(false)
-  const read = async (): Promise<{ readonly pubsubs: readonly PubSubStatus[]; readonly at: number }> => {
-    setAsking(true)
-    return { pubsubs: await api.pubsubs(name).finally(() => setAsking(false)), at: Date.now() }
-  }
-  const { value, error } = useRead(read, { key: name, revision: `${clicks} ${fingerprintOf(nodes)}` })
+  const page = usePage()
+  const survey = useSurvey(() => page.api.pubsubs(name), page)
   return (
     <>
       <ViewTitle title={name || 'Pubsubs'}>
-        <p class="doctor">
-          <span role="status" class={error && !isAsking ? 'error' : 'soft'}>
-            {isAsking
-              ? 'Asking all nodes…'
-              : (error ?? (value && `The nodes answered at ${timeOfDay(value.at)}`))}
-          </span>
-          <button type="button" onClick={() => setClicks(clicks + 1)}>
-            Ask again
-          </button>
-        </p>
+        <SurveyAge survey={survey} />
       </ViewTitle>
-      {value && <Answer pubsubs={value.pubsubs} hasPairs={name !== ''} />}
+      <SurveyDoubt survey={survey} />
+      {survey.value && <Answer pubsubs={survey.value} hasPairs={name !== ''} />}
     </>
   )
 }

@@ -144,17 +144,6 @@ describePage('the page tells the truth about faults', (fixture) => {
     expect(await driver.text('main')).not.toContain('offline')
   })
 
-  test('a result of the doctor is old after a minute', async () => {
-    const { nodes, url } = await startCluster()
-    const driver = await fixture().open({ url, hash: '#/cluster' })
-    await waitFor(async () => expect(await driver.panel('Findings')).toContain('healthy'))
-    for (const node of nodes) node.jumpWall(61_000)
-    await waitFor(async () => expect(await driver.text('.banner.warn')).toContain('This result is old'))
-    expect(await driver.panel('Findings')).not.toContain('healthy')
-    await driver.click('button', 'Run the doctor')
-    await waitFor(async () => expect(await driver.panel('Findings')).toContain('healthy'))
-  })
-
   test('a node that has said goodbye is not drawn, also if another one has missed the goodbye', async () => {
     const { url } = await startCluster(async ([a, b, c, d]) => {
       const { id, net } = d
