@@ -99,6 +99,8 @@ export const LEVER_KINDS: ReadonlyMap<string, LeverForm> = new Map<LeverKind, Le
 
 /** A spec for `POST /v1/levers`, or a lever in force. */
 export interface LeverData {
+  /** A spec has none. */
+  readonly id?: string
   readonly kind: string
   readonly scope?: string | undefined
 }
@@ -151,9 +153,22 @@ function matcherOf(lever: LeverData): (row: InstanceRow) => boolean {
     (node === undefined || node === instance.node || node === nodeName)
 }
 
+/** Whether a newer shift counts in place of this one for all its instances. An instance has the marks of those that count. */
+function isOverridden(lever: LeverData, services: readonly Service[]): boolean {
+  if (lever.kind !== 'shift' || lever.id === undefined) return false
+  const of = textOf(lever, 'version') === undefined ? 'zone' : 'version'
+  const matches = matcherOf(lever)
+  const matching = services.flatMap(({ rows }) => rows.filter((row) => matches(row) && !row.isStale))
+  const hasOther = ({ instance }: InstanceRow): boolean =>
+    instance.levers?.some(({ id, shift }) => shift?.of === of && id !== lever.id) === true
+  return matching.length > 0 && matching.every(hasOther)
+}
+
 /** A warning for a lever that acts on nothing, with the likely cause. Undefined: an instance matches, or it needs none. */
 export function idleWarningOf(lever: LeverData, { services, nodes }: Known): string | undefined {
   if (lever.kind === 'freeze' || lever.kind === 'add-instance') return undefined
+  if (isOverridden(lever, services))
+    return 'A newer shift of the same instances counts, so this lever has no effect. It acts again if that one ends first.'
   const matches = matcherOf(lever)
   // The node that owns an instance runs its probes.
   const owner =

@@ -20,8 +20,12 @@ export const isUnauthorized = (error: unknown): boolean => error instanceof Read
 export const isTokenRefused = (error: unknown): boolean =>
   isUnauthorized(error) || (error instanceof ReadError && error.code === 'ROLLCALL_HTTP_FORBIDDEN')
 
-/** The message of anything that was thrown. */
-export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
+/** Why a request has failed. Browsers have their own words for a network error, such as `Failed to fetch` or `Load failed`. */
+export function messageOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error)
+  if (error.name === 'TypeError') return 'the connection failed'
+  return error.name === 'TimeoutError' ? 'the answer took too long' : error.message
+}
 
 /** Why a write has failed. Only a problem with a code is from the node. Without one, the node may have done the write. */
 export const writeFailureOf = (error: unknown): string =>

@@ -108,7 +108,7 @@ export class Store {
     }
     this.#publisher = new Refresher({
       read: () => Promise.resolve().then(() => this.#publish()),
-      onError: (error) => this.#problems.set('page', messageOf(error)),
+      onError: (error) => this.#problems.set('page', String(error)),
       clock,
       minIntervalMs: PUBLISH_MS,
       maxIntervalMs: Infinity,

@@ -5,6 +5,9 @@ import { Empty, TabIndex } from './parts.tsx'
 
 /** All rows have this height, so the position of each is known without drawing it. */
 const ROW_PX = 44
+/** On a narrow screen, cells wrap, and a row has room for three lines. The style sheet has the same width. */
+const NARROW_ROW_PX = 64
+const NARROW = matchMedia('(max-width: 800px)')
 /** The least height of the head, which covers a part of the rows. */
 const HEAD_PX = 36
 /** Rows drawn above and below those that are seen, once the user scrolls. Before that they would only slow the filter. */
@@ -54,14 +57,15 @@ export function Table<Row>({
   selected,
 }: TableProps<Row>): VNode {
   const { setParams } = usePage()
+  const rowPx = NARROW.matches ? NARROW_ROW_PX : ROW_PX
   const [firstSeen, setFirstSeen] = useState<number>()
   const { element, current, hadFocus, ...handlers } = useCurrentRow(rows, keyOf)
   useLayoutEffect(() => {
     const at = selected === undefined ? 0 : rows.findIndex((row) => keyOf(row) === selected)
-    if (at > SPARE_ROWS) element.current?.scrollTo({ top: (at - SPARE_ROWS) * ROW_PX })
+    if (at > SPARE_ROWS) element.current?.scrollTo({ top: (at - SPARE_ROWS) * rowPx })
   }, [])
   const maxHeight = Math.max(MIN_HEIGHT_PX, innerHeight - SURROUNDING_PX)
-  const seenRows = Math.ceil((maxHeight - HEAD_PX) / ROW_PX)
+  const seenRows = Math.ceil((maxHeight - HEAD_PX) / rowPx)
   const spareRows = firstSeen === undefined ? 0 : SPARE_ROWS
   const top = Math.max(0, Math.min(firstSeen ?? 0, rows.length - seenRows))
   const from = Math.max(0, top - spareRows)
@@ -82,7 +86,7 @@ export function Table<Row>({
         role="row"
         aria-rowindex={at + 2}
         aria-current={key === selected || undefined}
-        style={{ top: `${at * ROW_PX}px` }}
+        style={{ top: `${at * rowPx}px` }}
       >
         <Cells row={row} columns={columns} isCurrent={at === current} />
       </div>
@@ -91,7 +95,7 @@ export function Table<Row>({
   if (rows.length === 0) return <Empty>{empty}</Empty>
   const style = {
     maxHeight: `${maxHeight}px`,
-    '--row': `${ROW_PX}px`,
+    '--row': `${rowPx}px`,
     '--wide': columns.map(({ width }) => width).join(' '),
     '--narrow': columns.map(({ narrow = '' }) => narrow).join(' '),
   }
@@ -103,14 +107,14 @@ export function Table<Row>({
       aria-label={label}
       aria-rowcount={rows.length + 1}
       style={style}
-      onScroll={({ currentTarget }) => setFirstSeen(Math.floor(currentTarget.scrollTop / ROW_PX))}
+      onScroll={({ currentTarget }) => setFirstSeen(Math.floor(currentTarget.scrollTop / rowPx))}
     >
       <div role="row" class="head" aria-rowindex={1}>
         {columns.map((column) => (
           <Heading column={column} sort={sort} onSort={(next) => setParams({ sort: next })} />
         ))}
       </div>
-      <div role="rowgroup" style={{ height: `${rows.length * ROW_PX}px` }} {...handlers}>
+      <div role="rowgroup" style={{ height: `${rows.length * rowPx}px` }} {...handlers}>
         {drawn}
       </div>
     </div>

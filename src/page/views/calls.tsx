@@ -35,7 +35,7 @@ const COLUMNS: readonly Column<Row>[] = [
   },
   { title: 'Version', width: '1fr', narrow: '1fr', cell: ({ to }) => <bdi>{to?.version}</bdi> },
   { title: 'Latest calls', width: '1fr', cell: ({ to }) => to && number(to.calls) },
-  { title: 'Failed', width: '1fr', narrow: '1.3fr', cell: failedOf },
+  { title: 'Failed', width: '1fr', narrow: '6.8rem', cell: failedOf },
   { title: 'Caller gave up', width: '1fr', cell: ({ to }) => to && share(to.abandoned, to) },
 ]
 

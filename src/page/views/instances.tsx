@@ -51,7 +51,7 @@ const COLUMNS: readonly Column<InstanceRow>[] = [
   {
     title: 'State',
     width: '3fr',
-    narrow: '8.8rem',
+    narrow: '10.5rem',
     cell: (row) => <State row={row} />,
     compare: (a, b) => gravityOf(a) - gravityOf(b),
   },

@@ -218,8 +218,8 @@ const PAIR_COLUMNS: readonly Column<Pair>[] = [
     narrow: '1fr',
     cell: ({ id, name }) => <NodeLink id={id} name={name} />,
   },
-  { title: 'Its belief', width: '4fr', narrow: '1.2fr', cell: ({ ofOther }) => beliefCell(ofOther) },
-  { title: 'Their belief', width: '4fr', narrow: '1.2fr', cell: ({ byOther }) => beliefCell(byOther) },
+  { title: 'Its belief', width: '4fr', narrow: '8.5rem', cell: ({ ofOther }) => beliefCell(ofOther) },
+  { title: 'Their belief', width: '4fr', narrow: '8.5rem', cell: ({ byOther }) => beliefCell(byOther) },
   {
     title: 'Connection',
     width: '1.4fr',

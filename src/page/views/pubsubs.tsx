@@ -26,7 +26,7 @@ const FIGURES: readonly Column<Figures>[] = [
   { title: 'Waiting', width: '1fr', cell: ({ waiting }) => figure(waiting) },
   { title: 'Bytes', width: '1.2fr', cell: ({ waitingBytes }) => figure(waitingBytes) },
   { title: 'Oldest', width: '1fr', cell: ({ behindMs }) => age(behindMs) },
-  { title: 'Dropped', width: '1.2fr', narrow: '1.2fr', cell: ({ dropped }) => loss(dropped) },
+  { title: 'Dropped', width: '1.2fr', narrow: '6.8rem', cell: ({ dropped }) => loss(dropped) },
 ]
 
 const MEMBERS: readonly Column<Member>[] = [
@@ -38,7 +38,7 @@ const MEMBERS: readonly Column<Member>[] = [
   },
   { title: 'Member', width: '1.8fr', narrow: '1fr', cell: linkTo },
   ...FIGURES,
-  { title: 'Lost', width: '1.2fr', narrow: '1.2fr', cell: ({ lost }) => loss(lost) },
+  { title: 'Lost', width: '1.2fr', narrow: '6.8rem', cell: ({ lost }) => loss(lost) },
   { title: 'Ways', width: '2fr', cell: waysOf },
   {
     title: 'Note',

@@ -30,6 +30,24 @@ describePage('the page says what a lever does', (fixture) => {
     },
   )
 
+  test.each([{ version: '1.2.0' }, { zone: 'eu' }])(
+    'of two shifts of %j, the older one is marked',
+    async (target) => {
+      const { hub } = fixture()
+      hub.register({ name: 'Mail', version: '1.2.0', zone: 'eu' })
+      const shift = (percent: number): string =>
+        hub.levers.pull({ kind: 'shift', service: 'Mail', percent, ...target, ...TERMS }).id
+      shift(5)
+      const driver = await fixture().open({ hash: '#/levers' })
+      await waitFor(async () => expect(await driver.panel('In force')).toContain('to 5 %'))
+      const newer = shift(50)
+      const marked = (): Promise<string> => driver.text('.levers li:has-text("A newer shift") strong')
+      await waitFor(async () => expect(await marked()).toMatch(/^[^\n]*to 5 %$/))
+      hub.levers.release(newer)
+      await waitFor(async () => expect(await marked()).toBe(''))
+    },
+  )
+
   test('a lever on an instance has no effect after a restart of its process', async () => {
     const { nodes, url } = await startCluster()
     const [a, b] = nodes

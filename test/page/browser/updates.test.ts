@@ -136,7 +136,11 @@ describePage('the page shows the current data', (fixture) => {
     await waitFor(async () => expect(await versions()).toEqual(['1.0.0 ×1']))
     await fixture().server.close()
     await waitFor(async () => expect(await driver.status()).toMatch(/^Offline since \d\d:\d\d:\d\d$/))
-    expect(await driver.text('#banners')).toContain('may be out of date')
+    await waitFor(async () =>
+      expect(await driver.text('#banners')).toContain(
+        'does not answer: the connection failed. What you see may be out of date',
+      ),
+    )
     expect(await versions()).toEqual(['1.0.0 ×1'])
     old.unregister()
     other.register({ name: 'Mail', version: '2.0.0' })
