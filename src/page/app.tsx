@@ -9,11 +9,12 @@ import { Banners, Header } from './ui/header.tsx'
 import { PageContext } from './ui/page-context.ts'
 import { Empty, Panel, ViewTitle } from './ui/parts.tsx'
 import { keepReadToken, readToken, TokenForm } from './ui/token-form.tsx'
+import { useLeverSurvey } from './ui/use-lever-survey.ts'
 import { useRoute } from './ui/use-route.ts'
 import { useSurvey } from './ui/use-survey.ts'
 import { ClusterView } from './views/cluster.tsx'
 import { EventsView } from './views/events.tsx'
-import { AbandonedLevers } from './views/lever-notes.tsx'
+import { ReportedLeversBanner } from './views/lever-notes.tsx'
 import { LeversView } from './views/levers.tsx'
 import { NodeView } from './views/node.tsx'
 import { NodesView } from './views/nodes.tsx'
@@ -31,11 +32,12 @@ export function App({
   readonly store: Store
   readonly state: PageState
 }): VNode {
-  const { link, status, instances, stale, nodes, levers, abandoned, events } = state
+  const { link, status, instances, stale, nodes, levers, events } = state
   const [route, setParams] = useRoute()
   const [adminToken, setAdminToken] = useState('')
   const showsDoctor = route.view === 'cluster' || (route.view === 'nodes' && route.subject !== '')
   const doctor = useSurvey(() => api.examine(), state, showsDoctor)
+  const leverSurvey = useLeverSurvey(api, state, route.view === 'levers')
   const unavailable = status?.unavailable.map(({ name }) => name) ?? []
   const services = useMemo(
     () => instances && nodes && servicesOf(instances, stale, nodes, unavailable, status?.frozen),
@@ -44,7 +46,7 @@ export function App({
   const alerts = {
     Services: useMemo(() => services?.filter(({ health }) => health.tone === 'bad').length, [services]),
     Nodes: nodes?.filter(isDoubt).length,
-    Levers: status?.levers.length,
+    Levers: (status?.levers.length ?? 0) + leverSurvey.reported.length,
   }
   const onToken = (token: string): void => {
     keepReadToken(token)
@@ -79,13 +81,14 @@ export function App({
               events,
               levers,
               doctor,
+              leverSurvey,
               adminToken,
               setAdminToken,
               route,
               setParams,
             }}
           >
-            <AbandonedLevers levers={abandoned} />
+            <ReportedLeversBanner />
             <View key={hrefOf(route.view, route.subject)} route={route} />
           </PageContext.Provider>
         ) : (

@@ -36,13 +36,6 @@ test.each([
   ['isolated', { silent: 3, known: 4 }, 'warn', '', '3 of 4 nodes are silent'],
   ['lever_pulled', { lever }, 'neutral', 'Freeze', `${PULLED}: so`],
   ['lever_ended', { lever, reason: 'expired', by: lever.by }, 'neutral', 'Freeze', `${PULLED}, expired`],
-  [
-    'lever_ended',
-    { lever, reason: 'abandoned', by: lever.by },
-    'neutral',
-    'Freeze',
-    `${PULLED}, ended because that node closed or restarted`,
-  ],
   ['reset', {}, 'neutral', '', 'earlier events may be missing'],
   ['of_a_later_version', { more: true }, 'neutral', '', ''],
 ])('describes %s', (name, payload, tone, subject, detail) => {

@@ -108,7 +108,7 @@ function leverDetailOf(lever: Lever, { reason, by = lever.by }: Payload): string
   const pulled = `lever ${lever.id}, pulled by ${nodeLabel(lever.by.id, lever.by.name)} ${whereOf(lever)}`
   if (reason === undefined) return `${pulled}: ${lever.reason}`
   if (reason === 'released') return `${pulled}, released by ${nodeLabel(by.id, by.name)}`
-  return `${pulled}, ${reason === 'abandoned' ? 'ended because that node closed or restarted' : reason}`
+  return `${pulled}, ${reason}`
 }
 
 /** `state ready → draining, metadata`: shows text and numbers before and after, and other fields by name only. */

@@ -15,8 +15,6 @@ import { Replica } from './replica.ts'
 import { StaleInstances } from './stale-instances.ts'
 
 const MAX_EVENTS = 200
-/** As many as one node can have pulled. */
-const MAX_ABANDONED = 64
 /** A burst of events is shown together. */
 const PUBLISH_MS = 200
 
@@ -39,8 +37,6 @@ export interface PageState {
   readonly nodes: readonly NodeInfo[] | undefined
   /** The levers in force, oldest first. */
   readonly levers: readonly Lever[] | undefined
-  /** Levers that the page has seen end, because the node that pulled them closed or restarted. */
-  readonly abandoned: readonly Lever[]
   /** Newest first: the events of the stream, then earlier records of the journal. `at`: ms since the epoch. */
   readonly events: readonly (EventLine & { readonly number: number; readonly at: number })[]
 }
@@ -55,7 +51,6 @@ const INITIAL_STATE: PageState = {
   stale: [],
   nodes: undefined,
   levers: undefined,
-  abandoned: [],
   events: [],
 }
 
@@ -89,8 +84,6 @@ export class Store {
   #hasJournal = false
   /** When the stream began, on the clock of the node. Undefined: it has not. */
   #beganAt: number | undefined
-  /** What the page knew before the stream was interrupted, until it knows whether the node has restarted meanwhile. */
-  #beforeBreak: Pick<PageState, 'nodes' | 'levers'> | undefined
 
   constructor(options: StoreOptions) {
     const { api, clock, random } = options
@@ -101,7 +94,7 @@ export class Store {
     this.#readers = {
       instances: this.#reader('instances', 2_000, Infinity, () => this.#readInstances()),
       // Events tell of most changes of a node, but not of its name or the end of its flapping.
-      nodes: this.#reader('nodes', 1_000, 30_000, () => this.#readNodes()),
+      nodes: this.#reader('nodes', 1_000, 30_000, async () => this.#set({ nodes: await api.nodes() })),
       levers: this.#reader('levers', 1_000, Infinity, async () => this.#set({ levers: await api.levers() })),
       stale: this.#reader('stale', 1_000, 10_000, () => this.#readStale()),
       journal: this.#reader('journal', 2_000, Infinity, () => this.#readJournal()),
@@ -150,15 +143,9 @@ export class Store {
     this.#readers.levers.request()
   }
 
-  /** Empties `abandoned`. */
-  forgetAbandoned(): void {
-    this.#set({ abandoned: [] })
-  }
-
   #receive({ name, data }: StreamEvent): void {
     const { instances, nodes, levers, stale, journal } = this.#readers
     if (this.#state.link.kind !== 'open') {
-      this.#beforeBreak ??= this.#state
       this.#set({ link: { kind: 'open' } })
       nodes.request()
       journal.request()
@@ -199,23 +186,6 @@ export class Store {
   #leverChanged(lever: Lever, end: LeverEndReason | undefined): void {
     const others = this.#state.levers?.filter(({ id }) => id !== lever.id)
     this.#set({ levers: others && end === undefined ? [...others, lever] : others })
-    if (end === 'abandoned') this.#abandon([lever])
-  }
-
-  #abandon(levers: readonly Lever[]): void {
-    this.#set({ abandoned: [...this.#state.abandoned, ...levers].slice(-MAX_ABANDONED) })
-  }
-
-  /** The node of the page sends no event for the levers that end with its own process. */
-  async #readNodes(): Promise<void> {
-    const before = this.#beforeBreak
-    const nodes = await this.#options.api.nodes()
-    this.#set({ nodes })
-    if (before === undefined) return
-    this.#beforeBreak = undefined
-    const [was, is] = [before.nodes, nodes].map((all) => all?.find(({ self }) => self))
-    if (was !== undefined && (was.id !== is?.id || was.incarnation !== is.incarnation))
-      this.#abandon(before.levers?.filter(({ by }) => by.id === was.id) ?? [])
   }
 
   async #readInstances(): Promise<void> {

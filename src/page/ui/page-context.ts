@@ -7,6 +7,7 @@ import type { Api } from '../data/api.ts'
 import type { Service } from '../data/catalog.ts'
 import type { Params, Route } from '../data/route.ts'
 import type { PageState, Store } from '../data/store.ts'
+import type { LeverSurvey } from './use-lever-survey.ts'
 import type { Survey } from './use-survey.ts'
 
 /** What every view can use. Views are shown only after the first data has arrived. */
@@ -21,6 +22,7 @@ export interface Page {
   readonly levers: PageState['levers']
   /** The views of the cluster and of each node share it, so that a step between them does not ask all nodes. */
   readonly doctor: Survey<Examination>
+  readonly leverSurvey: LeverSurvey
   /** Kept only in memory. '': the user has not entered it. */
   readonly adminToken: string
   readonly setAdminToken: (token: string) => void

@@ -1,8 +1,10 @@
 import type { VNode } from 'preact'
 import { useMemo } from 'preact/hooks'
 import type { Lever } from '../../registry/api/levers.ts'
+import { obedienceOf } from '../../registry/api/obedience.ts'
+import type { ExaminedNode } from '../../registry/operations/doctor/types.ts'
 import type { InstanceRow } from '../data/catalog.ts'
-import { nodeLabel, sentence } from '../data/format.ts'
+import { counted, sentence } from '../data/format.ts'
 import {
   describeLever,
   idleWarningOf,
@@ -66,32 +68,44 @@ function LeverNote({ lever }: { readonly lever: Lever }): VNode {
   )
 }
 
-/** Names the levers that ended with the node that pulled them, until they would have expired or the user dismisses them. */
-export function AbandonedLevers({ levers }: { readonly levers: readonly Lever[] }): VNode | undefined {
-  const { store, status } = usePage()
-  const missed = levers.filter(({ until }) => until > status.at)
-  if (missed.length === 0) return undefined
-  const dismiss = (): void => {
-    document.querySelector('h1')?.focus()
-    store.forgetAbandoned()
-  }
-  return (
-    <div class="banner warn abandoned" role="alert">
-      <p>
-        These levers ended early, because the node that pulled them has closed or restarted. Pull them again
-        if you still need them.
+/** Says which nodes obey the levers of an author. `lever`: the id of the one that is meant, if it is pulled already. */
+export function Obeying({ author, lever }: { readonly author: string; readonly lever?: string }): VNode {
+  const { value, error, doubt } = usePage().leverSurvey
+  if (error !== undefined)
+    return <p class="banner warn">It is not known which nodes obey the lever: {sentence(error)}</p>
+  if (value === undefined || doubt === 'old') return <p class="soft">Asking which nodes obey the lever…</p>
+  const { ignoring, unknown, text } = obedienceOf(value, author)
+  const [own, ofAuthor] = [value.by.id, author].map((node) => value.views.find(({ id }) => id === node))
+  const hasLever = (view: ExaminedNode | undefined): boolean | undefined =>
+    view?.clusterLevers?.some(({ id }) => id === lever)
+  // The view of this node shows that the survey is not older than the lever.
+  const isForgotten = hasLever(own) && hasLever(ofAuthor) === false && ofAuthor?.omitted.levers === 0
+  // A node gets a lever only from its author. So if that cannot give it, a list of administrators proves nothing.
+  if (ofAuthor === undefined || isForgotten)
+    return (
+      <p class="banner warn">
+        Its administrator {isForgotten ? 'no longer has it, as after a restart' : 'does not answer'}. Nodes
+        that have started since then do not have the lever.
+        {ignoring > 0 && <bdi> At most {sentence(text)}</bdi>}
       </p>
-      <button type="button" onClick={dismiss}>
-        Dismiss
-      </button>
-      <ul>
-        {missed.map((lever) => (
-          <li key={lever.id}>
-            <Description lever={lever} />. Pulled by <bdi>{nodeLabel(lever.by.id, lever.by.name)}</bdi>.
-            Reason: <bdi>{sentence(lever.reason)}</bdi>
-          </li>
-        ))}
-      </ul>
-    </div>
+    )
+  return (
+    <p class={ignoring > 0 ? 'banner bad' : unknown > 0 ? 'banner warn' : 'soft'}>
+      <bdi>{sentence(text)}</bdi>
+    </p>
+  )
+}
+
+/** Says in every view that other nodes obey levers which the node of the page lacks, or that they may. */
+export function ReportedLeversBanner(): VNode | undefined {
+  const { reported, isUnsure } = usePage().leverSurvey
+  if (reported.length === 0 && !isUnsure) return undefined
+  return (
+    <p class="banner warn" role="status">
+      {reported.length > 0
+        ? `Other nodes still obey ${counted(reported.length, 'lever')} that this node does not have.`
+        : 'This node has restarted. Other nodes may still obey the levers that it had.'}{' '}
+      <a href={hrefOf('levers')}>Show the levers</a>.
+    </p>
   )
 }

@@ -67,48 +67,55 @@ describePage('the page says what a lever does', (fixture) => {
   })
 
   test.each([true, false])(
-    'it names the levers that a restart of its own node has ended (same id: %s)',
+    'after a restart of its own node, every view tells of the levers that others still obey (same id: %s)',
     async (sameIdentity) => {
       const { nodes, url, stopServer, serve } = await startCluster()
-      const [a] = nodes
+      const [a, b] = nodes
       const driver = await openForm(url, 'reason=so&service=Mail')
       await driver.click('button', 'Review…')
-      expect(await driver.text('dialog')).toContain('15 min, or when a closes or restarts')
       await driver.click('button', 'Pull the lever')
-      await waitFor(async () => expect(await driver.panel('In force')).toContain('when a closes or restarts'))
+      await waitFor(async () => expect(await driver.panel('In force')).toContain('4 of 4 nodes obey'))
+      expect(await driver.text('main')).not.toContain('restarts')
+      await driver.go('#/services', 'Services')
+      await driver.page.route('**/v1/cluster*', (route) => route.abort())
+      const author = a.id
       await stopServer()
       await a.close()
       await a.restart({ sameIdentity })
+      for (const { registry } of nodes) registry.reload({ administrators: [...new Set([author, a.id])] })
       await serve()
+      await waitFor(async () => expect(await driver.text('main')).toContain('may still obey the levers'))
+      await driver.page.unrouteAll()
+      await waitFor(async () => expect(await driver.text('main')).toContain('Other nodes still obey 1 lever'))
+      expect(await driver.text('nav')).toContain('Levers 1')
+      await driver.click('link', 'Show the levers')
+      const reports = (): Promise<string> => driver.panel('Other nodes still obey')
       await waitFor(async () =>
-        expect(await driver.text('.abandoned')).toMatch(/closed or restarted.*service Mail. Pulled by a/),
+        expect(await reports()).toMatch(/service Mail.*obey it: [bcd], [bcd], [bcd]\./),
       )
-      await waitFor(async () => expect(await driver.panel('In force')).toContain('No lever is in force'))
-      await driver.click('button', 'Dismiss')
-      await waitFor(async () => expect(await driver.text('.abandoned')).toBe(''))
-      expect(await driver.focused()).toBe('Levers')
+      expect(await driver.panel('In force')).toContain('No lever is in force on this node.')
+      await driver.click('button', 'Release…')
+      await driver.click('button', 'Release the lever')
+      await waitFor(async () => expect(await reports()).toContain('No node reports a lever'))
+      expect(b.registry.levers.list()).toEqual([])
+      await waitFor(async () => expect(await driver.text('.banner')).toBe(''))
     },
   )
 
-  test('every view names the levers that ended with another administrator, until their time is over', async () => {
+  test('a lever stays in force when another administrator stops and starts again', async () => {
     const { nodes, url } = await startCluster()
-    const [a, b] = nodes
+    const [, b] = nodes
     for (const { registry } of nodes) registry.reload({ administrators: [b.id] })
-    const { levers } = b.registry
-    levers.pull({ kind: 'out-of-service', service: 'Mail', ...TERMS })
-    const released = levers.pull({ kind: 'out-of-service', service: 'Search', ...TERMS })
-    const driver = await fixture().open({ url })
-    await waitFor(async () => expect(await driver.text('nav')).toContain('Levers 2'))
-    levers.release(released.id)
-    await waitFor(async () => expect(await driver.text('nav')).toContain('Levers 1'))
-    await b.restart()
-    await waitFor(async () =>
-      expect(await driver.text('.abandoned li')).toBe(
-        'Take out of service: service Mail. Pulled by b. Reason: it loses mail.',
-      ),
-    )
-    a.jumpWall(HOUR_MS)
-    await waitFor(async () => expect(await driver.text('.abandoned')).toBe(''))
+    b.registry.levers.pull({ kind: 'out-of-service', service: 'Mail', ...TERMS })
+    const driver = await fixture().open({ url, hash: '#/levers' })
+    const expectNote = (text: string): Promise<void> =>
+      waitFor(async () => expect(await driver.panel('In force')).toContain(text))
+    await expectNote('4 of 4 nodes obey')
+    await b.close()
+    await expectNote('Its administrator does not answer.')
+    await b.restart({ sameIdentity: true })
+    await expectNote('Its administrator no longer has it')
+    expect(await driver.text('main')).not.toContain('ended')
   })
 
   test('live events have the kind, the target and the author of a lever', async () => {

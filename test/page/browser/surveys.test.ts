@@ -38,7 +38,7 @@ describePage('views that ask every node', (fixture) => {
       await waitFor(async () => expect(await driver.text('.survey')).toMatch(/answered at .*, [\d.]+ s ago/))
       await setHidden(driver, true)
       let surveys = 0
-      const { promise: held, resolve: proceed } = Promise.withResolvers<void>()
+      const { promise: held, resolve: proceed } = Promise.withResolvers<undefined>()
       await page.route(SURVEY, async (route) => {
         surveys++
         await held
@@ -51,7 +51,7 @@ describePage('views that ask every node', (fixture) => {
       await waitFor(async () => expect(await driver.text('.survey')).toContain('10 min ago'))
       expect(await driver.text('.banner.warn')).toContain('This result is old')
       expect(await driver.text('main')).not.toContain('healthy')
-      proceed()
+      proceed(undefined)
       await waitFor(async () => expect(await driver.text('.survey')).toMatch(/ s ago/))
       expect(await driver.text('.banner.warn')).toBe('')
     },

@@ -1,0 +1,43 @@
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { OBEDIENCE_SURVEY_MS } from '../../registry/api/obedience.ts'
+import type { Examination } from '../../registry/operations/doctor/types.ts'
+import type { Api } from '../data/api.ts'
+import { isForCluster } from '../data/lever-kinds.ts'
+import type { PageState } from '../data/store.ts'
+import { useSurvey, type Survey } from './use-survey.ts'
+
+/** What all nodes say about levers. */
+export interface LeverSurvey extends Survey<Examination> {
+  /** The levers that only other nodes obey. */
+  readonly reported: Examination['reportedLevers']
+  /** The node of the page may have lost levers in a restart, and no current answer of other nodes tells whether they remain. */
+  readonly isUnsure: boolean
+}
+
+/** Whether the node has restarted, and a lever for the cluster that the page saw before that has not yet expired. */
+function useMayHaveLostLevers({ nodes, levers = [], status }: PageState): boolean {
+  const self = nodes?.find((node) => node.self)
+  const process = self && `${self.id} ${self.incarnation}`
+  const seen = useRef({ process, until: 0, lostUntil: 0 }).current
+  if (seen.process !== undefined && seen.process !== process) seen.lostUntil = seen.until
+  seen.process = process
+  seen.until = Math.max(seen.until, ...levers.filter(isForCluster).map(({ until }) => until))
+  return status !== undefined && status.at < seen.lostUntil
+}
+
+/**
+ * A node that restarts loses its levers, but the other nodes keep them. So the page asks not only while the view of the levers
+ * `isShown`, but in every view while there may be such levers.
+ */
+export function useLeverSurvey(api: Api, page: PageState, isShown: boolean): LeverSurvey {
+  const mayHaveLost = useMayHaveLostLevers(page)
+  const [hasReports, setHasReports] = useState(false)
+  const survey = useSurvey(() => api.examine(OBEDIENCE_SURVEY_MS), page, isShown || mayHaveLost || hasReports)
+  const { value, doubt } = survey
+  // This node may have got a lever since the survey.
+  const reported =
+    value?.reportedLevers.filter(({ lever }) => !page.levers?.some(({ id }) => id === lever.id)) ?? []
+  useLayoutEffect(() => setHasReports(reported.length > 0), [reported.length])
+  const hasOthersAnswered = value !== undefined && doubt === undefined && value.views.length > 1
+  return { ...survey, reported, isUnsure: mayHaveLost && !hasOthersAnswered }
+}
