@@ -51,7 +51,7 @@ const COLUMNS: readonly Column<InstanceRow>[] = [
   {
     title: 'State',
     width: '3fr',
-    narrow: '10.5rem',
+    narrow: '11.6rem',
     cell: (row) => <State row={row} />,
     compare: (a, b) => gravityOf(a) - gravityOf(b),
   },

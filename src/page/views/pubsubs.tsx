@@ -19,7 +19,7 @@ type Pair = PubSubMember['senders'][number] & { readonly from: string; readonly 
 const figure = (value: number | null): string => (value === null ? '?' : number(value))
 const age = (ms: number | null): string => (ms === null ? '?' : duration(ms))
 const loss = (count: number | null): VNode | string =>
-  count === null || count === 0 ? figure(count) : <Tag tone="bad">{number(count)}</Tag>
+  count === null || count === 0 ? figure(count) : <strong class="error">{number(count)}</strong>
 const linkTo = ({ node, nodeName }: Member): VNode => <NodeLink id={node} name={nodeLabel(node, nodeName)} />
 
 const FIGURES: readonly Column<Figures>[] = [
