@@ -122,7 +122,7 @@ describePage('the page acts on what its filter shows', (fixture) => {
     expect(new Set(seen).size).toBe(4)
     expect(seen[1]).toContain(addresses[1])
     const cut = await driver.page.evaluate<string[]>(
-      `[...document.querySelectorAll('[role=rowgroup] > *, [role=cell], [role=cell] code')]
+      `[...document.querySelectorAll('[role=rowgroup] > *, [role=cell], [role=cell] :is(code, code span)')]
         .filter((e) => e.scrollWidth > e.clientWidth || e.scrollHeight > e.clientHeight).map((e) => e.textContent)`,
     )
     expect(cut).toEqual([])
