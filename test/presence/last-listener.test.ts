@@ -26,7 +26,7 @@ async function startSite(net: SimNode['net'], options: SimNodeOptions) {
     ...{ net, gateways, presences, table, statuses, listen },
     start: async () =>
       listen(await SimNode.start({ net, name: `l${count++}`, join: [gateways[0].address], options })),
-    enter(node: SimNode, key: string) {
+    enter: (node: SimNode, key: string) => {
       const tab = new Monitor()
       presences.get(node)!.set(tab, ROOM, key)
       net.onEnd(() => tab.close())
@@ -182,11 +182,8 @@ test.each(Array.from({ length: effort(30, 2) }, (_, at) => at + 1))(
         const tabs = new Map<string, Monitor>()
         for (const node of gateways) enter(node, `steady ${node.name}`)
         const churn = async (ms: number) => {
-          for (
-            const end = net.clock.now() + ms;
-            net.clock.now() < end;
+          for (const end = net.clock.now() + ms; net.clock.now() < end;) {
             await net.run(random.between(0, 400))
-          ) {
             const key = `user ${Math.floor(random.between(0, 20))}`
             const tab = tabs.get(key)
             tab?.close()

@@ -48,3 +48,26 @@ test('nothing stays of users whose status has been reported', () =>
     await comeAndGo()
     expect(await heapGrowth(LIMIT, comeAndGo)).toBeLessThan(LIMIT)
   }))
+
+test('nothing stays of users who leave while nobody listens', () =>
+  simulate({ seed: 1, record: [] }, async (net) => {
+    const [node] = await cluster(1, { net, maxLogWrites: 100, logger: false })
+    const presence = createPresence(node.tracker, { graceMs: 0 })
+    let [users, reported] = [0, 0]
+    const count = ({ online }: { online: boolean }) => void (reported += Number(!online))
+    const deploy = async () => {
+      presence.off('status', count)
+      await net.run(2_000)
+      const tab = new Monitor()
+      for (let n = 0; n < ROOMS; n++) presence.track(tab, 'room', `user-${users++}`)
+      tab.close()
+      await net.run(60_000)
+      presence.on('status', count)
+      await net.run(120_000)
+    }
+    presence.on('status', count)
+    await net.run(2_000)
+    await deploy()
+    expect(reported).toBe(ROOMS)
+    expect(await heapGrowth(LIMIT, deploy)).toBeLessThan(LIMIT)
+  }))

@@ -25,8 +25,8 @@ export const FINDING_CODES = [
    */
   'node-isolated',
   /**
-   * Severity: warning or info. The asking node was told to join, and knows no other node. It is only `info` if all its
-   * seeds lead to itself.
+   * Severity: warning or info. The asking node has seeds, and knows no other node. It is only `info` if they all
+   * lead to itself.
    */
   'node-alone',
   /**
@@ -71,7 +71,7 @@ export const FINDING_CODES = [
    * down for them.
    */
   'one-way-link',
-  /** Severity: critical. Two members of a pubsub cannot connect in either direction, so no message passes between them. */
+  /** Severity: critical. Two members of a pubsub cannot connect in either direction. */
   'pubsub-unreachable',
   /** Severity: warning. Messages wait too long for a member, by default over 5 s. */
   'pubsub-behind',
@@ -85,7 +85,7 @@ export const FINDING_CODES = [
   'hold-overdue',
   /** Severity: warning. Some nodes lack a lever that others obey. */
   'lever-missing',
-  /** Severity: warning. The lookups of a node are frozen. */
+  /** Severity: warning. A node's lookups are frozen. */
   'node-frozen',
   /** Severity: warning. One of a node's last 64 ticks was at least 1 s late. */
   'node-blocked',
@@ -94,7 +94,7 @@ export const FINDING_CODES = [
   /** Severity: warning. Two running nodes have one name. */
   'name-conflict',
   /**
-   * Severity: warning. The wall clock of a node is more than 2 s from the median.
+   * Severity: warning. A node's clock is over 2 s from the median.
    *
    * rollcall only reports the offset, and never uses it.
    */
