@@ -27,7 +27,7 @@ async function startIdle(net: SimulatedNetwork, roles: readonly (readonly Role[]
       if (text.includes('pg_class'))
         return mute.has(server)
           ? Promise.reject(new Error('away'))
-          : Promise.resolve({ rows: [{ server: server + restarts.count, database, schema: 'public' }] })
+          : Promise.resolve({ rows: [{ server: `${server} ${restarts.count}`, database, schema: 'public' }] })
       const rows = text.startsWith('INSERT') ? (JSON.parse(values[0] as string) as Row[]) : []
       for (const row of rows) if (row.topic === 'room') note(row)
       return Promise.resolve({ rows })

@@ -56,7 +56,7 @@ function withEncodedForm(request: Dispatcher.DispatchOptions): HttpRequest {
     ...request,
     body: encoded.body,
     headers: Object.fromEntries([...others, ...encoded.headers]),
-  } as HttpRequest
+  }
 }
 
 const Base: typeof Dispatcher = undici().Dispatcher

@@ -9,13 +9,9 @@ type Report = NonNullable<View['clusterLevers']>[number]
 export type ReportedLever = Examination['reportedLevers'][number]
 
 /** What a view tells of a lever with the scope `cluster`. */
-export const reportOf = ({ id, by, at, leftMs, until: _, ...spec }: Lever): Report => ({
-  id,
-  spec: JSON.stringify(spec),
-  by,
-  at,
-  leftMs,
-})
+export function reportOf({ id, by, at, leftMs, ...rest }: Lever): Report {
+  return { id, spec: JSON.stringify({ ...rest, until: undefined }), by, at, leftMs }
+}
 
 /** The valid levers in these views, oldest first. Any member could have invented one. */
 export function reportedLevers(views: readonly ExaminedNode[], wallNow: number): ReportedLever[] {

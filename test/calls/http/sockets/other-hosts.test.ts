@@ -145,9 +145,7 @@ test('a RetryAgent around a new one can become global again and again', async ()
 
 test('undici finds the limits of the global one, also once this one is global', async () => {
   const { registry } = await setUp()
-  setGlobalDispatcher(
-    new Agent({ webSocket: { maxPayloadSize: 7 }, eventSource: { maxEventSize: 9 } } as never),
-  )
+  setGlobalDispatcher(new Agent({ webSocket: { maxPayloadSize: 7 }, eventSource: { maxEventSize: 9 } }))
   const services = dispatcher(registry)
   const limits = { webSocketOptions: { maxPayloadSize: 7 }, eventSourceOptions: { maxEventSize: 9 } }
   const read = ({ webSocketOptions, eventSourceOptions }: never) => ({ webSocketOptions, eventSourceOptions })
@@ -162,6 +160,7 @@ test('a mock sees the body of a fetch, and a service gets each kind of body mean
     registry,
     async (request, response) => {
       const body = new Response(request as never, { headers: request.headers as never })
+      // oxlint-disable-next-line typescript/no-deprecated -- the body comes from this test
       response.end(request.url === '/form' ? (await body.formData()).get('a') : await body.text())
     },
     { name: 'Echo' },
