@@ -78,7 +78,7 @@ module.exports = {
       [
         '^src/core/',
         '^src/tracker/',
-        '^(node:)?(async_hooks|diagnostics_channel|events|http|net|tls)$',
+        '^(node:)?(async_hooks|diagnostics_channel|events|http|http2|net|tls)$',
         '^node_modules/(@types/)?semver/',
       ],
       'health',

@@ -42,7 +42,7 @@ export async function reportOtherLevers(call: CallNode, printer: Printer): Promi
 export async function reportObedience(call: CallNode, printer: Printer): Promise<Exit> {
   try {
     const examination = await examineQuickly(call)
-    const { total, ignoring, unknown, text } = obedienceOf(examination, examination.by.id)
+    const { total, ignoring, unknown, text } = obedienceOf(examination, examination.views[0]?.id ?? '')
     if (ignoring + unknown > 0) printer.printWarning(printable(text))
     else if (total > 1 && !printer.json) printer.printNote(text)
     return ignoring > 0 ? EXIT.failed : EXIT.ok

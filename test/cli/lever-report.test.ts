@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { PassThrough } from 'node:stream'
 import { expect, test } from 'vitest'
-import { reportObedience } from '../../src/cli/lever-report.ts'
+import { reportObedience, reportOtherLevers } from '../../src/cli/lever-report.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import { cluster, SimulatedNetwork } from '../../src/testing/index.ts'
 
@@ -69,4 +69,23 @@ test('the report ends if the administrator itself hangs', async () => {
   expect(await reportOf((_, signal) => once(signal, 'abort').then(() => undefined))).toBe(
     'rollcall: the lever is pulled, but it is not known which nodes obey it: no answer within 2000 ms',
   )
+})
+
+test('the list of an administrator that has restarted has the levers that other nodes still obey', async () => {
+  using net = new SimulatedNetwork({ seed: 1 })
+  const [admin] = await cluster(2, { net, administrators: ['a-1'], logger: false })
+  const { id } = admin.registry.levers.pull({ kind: 'freeze', reason: 'an incident', forMs: 600_000 })
+  await net.run(2_000)
+  const list = async () => {
+    const output = new PassThrough()
+    async function* call(_: string, args: object) {
+      yield await net.settle(admin.registry.examine(args))
+    }
+    await reportOtherLevers(call, new Printer({ output, errors: output }, false))
+    return String(output.read() ?? '')
+  }
+  expect(await list()).toBe('')
+  await admin.restart()
+  await net.run(10_000)
+  expect(await list()).toMatch(new RegExp(`Other nodes say that they still obey[^]*${id}.*an incident`))
 })

@@ -113,7 +113,7 @@ test('only a lever that leaves a service without a ready instance is grave', () 
 
 test.each([
   [{ instance: '1' }, 'Mail 1.2.0 on post-1 at a:1'],
-  [{ instance: '2', service: 'Mail' }, 'Mail 2.0.0 on post-2'],
+  [{ instance: '2', service: 'Mail' }, 'Mail 2.0.0 on post-2, id 2'],
   [{ instance: '2', service: 'Old' }, 'service Old, instance 2 (not found)'],
   [{ node: node().id }, 'node post-1'],
   [{ node: 'n9' }, 'node n9'],

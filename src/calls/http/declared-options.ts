@@ -1,6 +1,6 @@
 import type { CallOptions, Instance } from '../../registry/api/types.ts'
 import { NOTHING } from '../../registry/definition/definition.ts'
-import { functionOfPath } from '../../registry/definition/function-of-path.ts'
+import { functionOfPath } from '../../registry/api/function-of-path.ts'
 import type { CallPlan } from './options.ts'
 
 /** An instance, or a definition. */

@@ -3,7 +3,7 @@ import { isAgreed } from '../../registry/balance/balancer.ts'
 import { NOTHING } from '../../registry/definition/definition.ts'
 import type { ServiceDefinition } from '../../registry/api/types.ts'
 import type { Registry } from '../../registry/registry.ts'
-import { functionOfPath } from '../../registry/definition/function-of-path.ts'
+import { functionOfPath } from '../../registry/api/function-of-path.ts'
 import type { CallPlan } from './options.ts'
 
 /** What `createClient` asks of its calls. */

@@ -3,7 +3,9 @@ import { codeOf } from '../../console/path-errors.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { ProxiedRequest, ServiceProxy } from '../../calls/proxy/proxy.ts'
 import type { ProxyRoute } from '../../calls/proxy/route-table.ts'
-import { checkDrain } from '../../registry/registration/drain-options.ts'
+import { checkGiven } from '../../base/checks.ts'
+import { MAX_TIMER_MS } from '../../base/validation.ts'
+import { numberFault } from '../../registry/definition/validation.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Role } from './agent-config.ts'
 import type { AgentLog } from './agent-log.ts'
@@ -49,8 +51,7 @@ async function startProxy(
       'ROLLCALL_INVALID_OPTION',
       'the proxy needs --routes, or proxy.routes in the config file',
     )
-  const stop = { graceMs } as Pick<RunningRole, 'graceMs'>
-  checkDrain(stop)
+  checkGiven('graceMs', graceMs, (ms) => numberFault(ms, 0, MAX_TIMER_MS))
   const { readJsonFile } = await import('../../node/settings/json-file.ts')
   // The proxy checks them.
   const readRoutes = () =>
@@ -71,7 +72,7 @@ async function startProxy(
   }
   process.on('SIGHUP', reload)
   return {
-    ...stop,
+    graceMs: graceMs as number | undefined,
     places: { proxy: proxy.url },
     // The shutdown drains the proxy. Without a listener, SIGHUP would end the process meanwhile.
     stop: () => void registry.stopRequests.finished.then(() => process.off('SIGHUP', reload)),

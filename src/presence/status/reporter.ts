@@ -5,7 +5,6 @@ import type { PresenceNode } from '../node.ts'
 import { CLAIM_TOPICS, NOTE_TOPICS } from '../../tracker/trust/entry-kinds.ts'
 import type { CloseHook, Diff, NodeInfo } from '../../tracker/types.ts'
 import { Monitor } from '../../tracker/monitors/monitor.ts'
-import { MAX_WAIT_MS } from '../../tracker/sync/catching-up.ts'
 import { isUserTopic } from '../arguments.ts'
 import { idOf, Notes, readNote } from '../notes.ts'
 import type { OnlineKeys } from '../online-keys.ts'
@@ -24,6 +23,8 @@ const SPREAD_MS = 1_000
 const MAX_REPORTS_PER_TURN = 1_000
 /** The key of a note in the topic of visits: the node of a listener closes, and its users leave with it. */
 const CLOSING = 'closing'
+/** A node that cannot join reports its own users after this time. */
+const JOIN_MS = 5_000
 /** Each tells what became of a node that was silent. */
 const OUTCOMES = ['node_up', 'node_dead', 'node_purged'] as const
 
@@ -258,7 +259,7 @@ export class StatusReporter {
     const { tracker } = this.#local
     if (this.#local.catchingUp.expectsFirstSync) return false
     // The reminder of a user can show before the node to which that user has moved.
-    if (!this.#local.readiness.hasEntries && this.#runTime < MAX_WAIT_MS) return false
+    if (!this.#local.readiness.hasEntries && this.#runTime < JOIN_MS) return false
     return this.#state === 'following' || this.#runTime >= SPREAD_MS || tracker.nodes().length === 1
   }
 

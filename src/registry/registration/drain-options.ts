@@ -1,6 +1,6 @@
 import { argumentError, checkOptions, MAX_TIMER_MS } from '../../base/validation.ts'
 import type { Instance } from '../api/types.ts'
-import { functionOfPath } from '../definition/function-of-path.ts'
+import { functionOfPath } from '../api/function-of-path.ts'
 import { numberFault } from '../definition/validation.ts'
 
 /** How an instance, or a whole registry, ends without a lost call. */

@@ -114,11 +114,13 @@ export class Doctor {
     this.#levers = levers
     const unfollow = this.#lost.followNodes()
     let firstLook: Timer | undefined
-    tracker.once('node_up', () => {
+    const lookSoon = (): void => {
       firstLook = inBackground(clock).setTimer(() => void this.#lookForLevers(), pauseMsOf(views.periods))
-    })
+    }
+    tracker.once('node_up', lookSoon)
     this.close = () => {
       unfollow()
+      tracker.off('node_up', lookSoon)
       firstLook?.cancel()
     }
   }

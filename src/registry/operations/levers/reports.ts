@@ -1,12 +1,15 @@
 import type { NodeId } from '../../../core/frame.ts'
 import type { ExaminedNode, View } from '../../../tracker/views/types.ts'
 import type { Lever } from '../../api/levers.ts'
-import type { Examination } from '../doctor/types.ts'
 import { LEVER_ID } from './order-entry.ts'
 import { readSpec } from './spec.ts'
 
 type Report = NonNullable<View['clusterLevers']>[number]
-export type ReportedLever = Examination['reportedLevers'][number]
+
+export interface ReportedLever {
+  readonly lever: Lever
+  readonly nodes: readonly NodeId[]
+}
 
 /** What a view tells of a lever with the scope `cluster`. */
 export function reportOf({ id, by, at, leftMs, ...rest }: Lever): Report {

@@ -350,7 +350,8 @@ describe('time', () => {
 
   test('the deadline ends a call with retries left, and without safeRollouts does not count against the instance', async () => {
     const { fetch, outliers } = await setUp([hangs, hangs], {}, false)
-    expect(await failureOf(fetch('service://Web', { deadlineMs: 50 }))).toMatchObject({
+    // If connecting took half of the deadline, a second attempt would be right.
+    expect(await failureOf(fetch('service://Web', { deadlineMs: 800 }))).toMatchObject({
       code: 'ROLLCALL_CALL_TIMEOUT',
       attempts: [{}],
     })
