@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { PassThrough } from 'node:stream'
+import { text } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
 import { reportObedience, reportOtherLevers } from '../../src/cli/lever-report.ts'
 import { Printer } from '../../src/cli/printer.ts'
@@ -82,7 +83,7 @@ test('the list of an administrator that has restarted has the levers that other 
       yield await net.settle(admin.registry.examine(args))
     }
     await reportOtherLevers(call, new Printer({ output, errors: output }, false))
-    return String(output.read() ?? '')
+    return text(output.end())
   }
   expect(await list()).toBe('')
   await admin.restart()

@@ -112,7 +112,7 @@ describePage('the page helps in an incident', (fixture) => {
     await driver.click('button', 'Pull the lever')
     await waitFor(async () =>
       expect(await driver.panel('In force')).toMatch(
-        /Mail 1.0.0 on other it loses mail Pulled by hub .* Ends in 15 min/,
+        /Mail 1.0.0 on other, id \S+ it loses mail Pulled by hub .* Ends in 15 min/,
       ),
     )
     await waitFor(() => expect(other.lookup('Mail').ok).toBe(false))
