@@ -126,6 +126,23 @@ describe('while nobody listens', () => {
       expect(statuses.findLast(({ key }) => key === 'late')?.since).toBe(leftAt)
     }))
 
+  test('a user has one reminder, which outlasts a listener that is killed soon after its start', () =>
+    withSite(async ({ net, gateways: [a], start, enter, reminders }) => {
+      const first = await start()
+      const tabs = [enter(a, 'ada'), enter(a, 'ada')]
+      await net.run(8_000)
+      await net.settle(first.close())
+      await net.run(2_000)
+      for (const tab of tabs) tab.close()
+      expect(reminders()).toBe(1)
+      await net.run(SETTLED_MS)
+      const second = await start()
+      await net.run(20_000)
+      second.crash()
+      await net.run(SETTLED_MS)
+      expect(reminders()).toBe(1)
+    }))
+
   test('a node keeps a leave for permdownPeriodMs', () =>
     withSite(
       async ({ net, gateways: [a], start, enter, reminders }) => {
