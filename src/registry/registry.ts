@@ -467,6 +467,7 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
   reload(changes: ReloadOptions): void {
     const { authorize, administrators, access } = splitReloadOptions(changes)
     this.tracker.reload(access)
+    this.#parts.levers.endUnless((node) => this.#parts.local.transport.allows(node))
     if (authorize !== undefined) this.#parts.line.reauthorize(authorize)
     if (administrators !== undefined) this.#parts.levers.changeAdministrators(administrators)
   }

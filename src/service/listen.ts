@@ -4,7 +4,7 @@ import type { Server } from 'node:http'
 import { createServer, isIP, SocketAddress, type AddressInfo, type Server as Listener } from 'node:net'
 import { adoptingServer } from '../base/adopting-server.ts'
 import { http } from '../base/node-http.ts'
-import { interfaceAddresses, isLoopback } from '../base/this-host.ts'
+import { isLoopback } from '../base/this-host.ts'
 import { hostsIn } from '../registry/definition/local-addresses.ts'
 import { markAsReachedLikeNode } from '../registry/registration/server-address.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -18,7 +18,7 @@ export interface Unbound {
 
 /** Debian gives the name of the host the second address. */
 const LOOPBACK = ['127.0.0.1', '127.0.1.1', '::1']
-/** A machine may lack one version of IP. */
+/** A machine may lack one version of IP, and an advertised address may be that of another machine. */
 const NO_SUCH_ADDRESS = ['EADDRNOTAVAIL', 'EAFNOSUPPORT', 'EPROTONOSUPPORT']
 /** A port that is free at one address is rarely in use at another. */
 const FREE_PORT_ATTEMPTS = 10
@@ -36,10 +36,10 @@ export function serverFor({ tracker, local }: Registry, host: string | undefined
   return serverAtEach(first ?? '127.0.0.1', [...LOOPBACK, ...listenHosts], hosts)
 }
 
-/** A name that does not resolve here may be meant for other machines, and leads to none of its addresses. */
-async function ownAddressesAmong(hosts: readonly string[]): Promise<string[]> {
+/** A name that does not resolve here may be meant for other machines. */
+async function addressesOf(hosts: readonly string[]): Promise<string[]> {
   const found = await Promise.all(hosts.map((host) => lookup(host, { all: true }).catch(() => [])))
-  return interfaceAddresses().filter((own) => found.flat().some(({ address }) => address === own))
+  return found.flat().flatMap(({ address }) => (address === '0.0.0.0' || address === '::' ? [] : address))
 }
 
 /** Without `host`, on all interfaces. */
@@ -55,11 +55,7 @@ function serverAtEach(host: string, others: readonly string[], advertised: reado
   markAsReachedLikeNode(server)
 
   async function bindAll(wanted: number): Promise<void> {
-    const [main, ...further] = await distinctAddresses([
-      host,
-      ...others,
-      ...(await ownAddressesAmong(advertised)),
-    ])
+    const [main, ...further] = await distinctAddresses([host, ...others, ...(await addressesOf(advertised))])
     let port = wanted
     for (const address of further) {
       // The options of `node:http`. Only the server itself keeps the process running, so that its `unref` works.

@@ -50,7 +50,7 @@ export interface Progress {
   readonly isFull: () => boolean
   /** The same for one node. */
   readonly lacksEntriesOf: (node: NodeId) => boolean
-  readonly canAddNote: () => boolean
+  readonly canAddNote: (part?: number) => boolean
 }
 
 /**
@@ -70,7 +70,7 @@ export class Engine {
     isUnsent: (version) => version > this.#self.writer.version - this.#self.writer.pending,
     isFull: () => this.known.holdings.isFull,
     lacksEntriesOf: (node) => this.known.holdings.isMissed(node),
-    canAddNote: () => this.limits.canAddNote,
+    canAddNote: (part = 1) => this.limits.canAddNote(part),
   }
   /** Number of dropped messages of peers, by error code. */
   readonly rejected = new Map<RollcallErrorCode, number>()

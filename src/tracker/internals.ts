@@ -5,7 +5,7 @@ import type { NodeId } from '../core/frame.ts'
 import type { Progress } from './engine.ts'
 import type { MonitoredEntries } from './monitors/monitored-entries.ts'
 import type { ResolvedTrackerOptions } from './options.ts'
-import type { AccessControl, NetworkFacts } from './ports.ts'
+import type { AccessControl, NetworkFacts, Transport } from './ports.ts'
 import type { PubSubPort } from './pubsub-port.ts'
 import type { CatchingUp } from './sync/catching-up.ts'
 import type { Readiness } from './readiness.ts'
@@ -22,7 +22,7 @@ export interface TrackerInternals {
     ResolvedTrackerOptions,
     'broadcastPeriodMs' | 'downPeriodMs' | 'permdownPeriodMs' | 'maxMetaBytes' | 'maxKeyBytes'
   >
-  readonly transport: NetworkFacts & Pick<AccessControl, 'accessFingerprints'>
+  readonly transport: NetworkFacts & Pick<AccessControl, 'accessFingerprints'> & Pick<Transport, 'allows'>
   readonly progress: Progress
   /** Asks other nodes what they believe, and answers them. */
   readonly views: Views

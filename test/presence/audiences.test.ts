@@ -122,7 +122,7 @@ test('two writers both write until their database tells that they share the tabl
     expect(log.filter((line) => line !== 'ada true')).toEqual(['bob true'])
   }))
 
-test.each(['last_seen@one/other', 'last_seen@two', 'last_seen@mute'])(
+test.each(['last_seen@one/other', 'last_seen@two'])(
   'a writer that stops while one of %s stays sets its own users offline',
   (other) =>
     simulate({ seed: 1 }, async (net) => {
@@ -252,4 +252,13 @@ test('two servers that are the deputies of each other confirm their users, and t
       await net.run(10_000)
       expect(versions()).toEqual(settled)
     }
+  }))
+
+test('a writer that stops leaves its users to one that has not told its table, because they may connect there', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { nodes, presences, told } = await setUp(net, [['last_seen@mute'], ['last_seen']])
+    presences[1].set(new Monitor(), 'room', 'bob')
+    await net.run(5_000)
+    await net.settle(nodes[1].tracker.close())
+    expect(told.get('last_seen')).toEqual(['bob true'])
   }))

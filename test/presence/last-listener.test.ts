@@ -143,6 +143,34 @@ describe('while nobody listens', () => {
       expect(reminders()).toBe(1)
     }))
 
+  test('a node that was cut off while the listener was replaced tells the new one of its leaves', () =>
+    withSite(async ({ net, gateways: [, b], start, enter, offline }) => {
+      const [first, tab] = [await start(), enter(b, 'ada')]
+      await net.run(SETTLED_MS)
+      net.isolate(b)
+      tab.close()
+      await net.settle(first.close())
+      await net.run(1_000)
+      const second = await start()
+      net.heal()
+      await net.until('it sees the new listener', 20_000, () => b.tracker.entriesOf(second.id).length > 1)
+      await net.run(SETTLED_MS)
+      expect(offline()).toEqual(['ada'])
+    }))
+
+  test('a node writes no more reminders after permdownPeriodMs', () =>
+    withSite(
+      async ({ net, gateways: [a], start, enter, reminders }) => {
+        const listener = await start()
+        await net.run(8_000)
+        await net.settle(listener.close())
+        await net.run(122_000)
+        enter(a, 'ada').close()
+        expect(reminders()).toBe(0)
+      },
+      { permdownPeriodMs: 120_000 },
+    ))
+
   test('a node keeps a leave for permdownPeriodMs', () =>
     withSite(
       async ({ net, gateways: [a], start, enter, reminders }) => {
@@ -170,7 +198,7 @@ describe('while nobody listens', () => {
           await net.run(100)
         }
         await net.run(SETTLED_MS)
-        expect(reminders()).toBeGreaterThan(400)
+        expect(reminders()).toBe(375)
         expect(warnings).toEqual([expect.stringContaining('no room for further users who leave')])
       },
       { logger, maxEntriesPerNode: 100 },

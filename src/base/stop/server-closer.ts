@@ -92,7 +92,8 @@ export class ServerCloser implements Participant {
       .on('connection', this.#track)
       .on('secureConnection', this.#track)
       .on('session', this.#onSession)
-      .on('stream', this.#onStream)
+      // Before a router can change the path.
+      .prependListener('stream', this.#onStream)
       .on('close', this.#onClose)
     // The first listener for requests makes an HTTP/2 server take over all streams, also those that the program handles itself.
     if (this.#isHttp2 && server.listenerCount('request') === 0) server.on('newListener', this.#onNewListener)

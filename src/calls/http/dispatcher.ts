@@ -47,16 +47,17 @@ const isOfFetch = ({ headers }: Dispatcher.DispatchOptions): boolean =>
 
 /** While a mock is active, `fetch` passes a form as it is, with the headers of an encoding that it has not passed. */
 function withEncodedForm(request: Dispatcher.DispatchOptions): HttpRequest {
-  if (!hasTag(request.body, 'FormData') || !isOfFetch(request)) return request
-  const encoded = new Response(request.body as never)
-  const others = Object.entries(request.headers ?? {}).filter(
-    ([name]) => !/^content-(?:type|length)$/i.test(name),
+  const { body } = request
+  if (!hasTag(body, 'FormData')) return request
+  const headers = Object.entries(request.headers ?? {})
+  const others = headers.filter(
+    ([name, value]) => !/^content-type:.*boundary=/i.test(`${name}:${String(value)}`),
   )
-  return {
-    ...request,
-    body: encoded.body,
-    headers: Object.fromEntries([...others, ...encoded.headers]),
-  }
+  if (others.length === headers.length) return request
+  // Each undici knows only its own class. It makes boundaries of one length, so `Content-Length` stays right.
+  const encoded =
+    body instanceof undici().FormData ? new (undici().Response)(body) : new Response(body as never)
+  return { ...request, body: encoded.body, headers: Object.fromEntries([...others, ...encoded.headers]) }
 }
 
 const Base: typeof Dispatcher = undici().Dispatcher

@@ -34,9 +34,10 @@ export function useLeverSurvey(api: Api, page: PageState, isShown: boolean): Lev
   const [hasReports, setHasReports] = useState(false)
   const survey = useSurvey(() => api.examine(OBEDIENCE_SURVEY_MS), page, isShown || mayHaveLost || hasReports)
   const { value, doubt } = survey
+  // The node may have been rolled back to 0.13.0, which has no such field.
+  const { reportedLevers = [] }: Partial<Examination> = value ?? {}
   // This node may have got a lever since the survey.
-  const reported =
-    value?.reportedLevers.filter(({ lever }) => !page.levers?.some(({ id }) => id === lever.id)) ?? []
+  const reported = reportedLevers.filter(({ lever }) => !page.levers?.some(({ id }) => id === lever.id))
   useLayoutEffect(() => setHasReports(reported.length > 0), [reported.length])
   const hasOthersAnswered = value !== undefined && doubt === undefined && value.views.length > 1
   return { ...survey, reported, isUnsure: mayHaveLost && !hasOthersAnswered }

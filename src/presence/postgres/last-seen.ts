@@ -61,7 +61,7 @@ export function lastSeenSchema(options: TableOptions = {}): string {
  * number of unsaved rows.
  *
  * Returns a function that waits for the rows, for at most a minute. Await it in `after` to give them longer, or after
- * `presence.close()`. Throws `ROLLCALL_INVALID_ARGUMENT` and `ROLLCALL_INVALID_OPTION`.
+ * `presence.close()`. That leaves the users of its node online, unless the node closes within a second. Throws `ROLLCALL_INVALID_ARGUMENT` and `ROLLCALL_INVALID_OPTION`.
  */
 export function recordLastSeen<Topics>(
   presence: Presence<Topics>,

@@ -54,7 +54,7 @@ export interface Roles {
  * Chooses who reports the statuses to one audience. Each listener has a claim. The oldest one reports, and the next one is its
  * deputy. Each audience has its own reporter, because a server that only sends push messages cannot write a table.
  *
- * A writer counts only those that surely have the same table. In a doubtful case both report, and some rows are written twice.
+ * A writer gives way only to one that surely has the same table. In a doubtful case both report, and some rows are written twice.
  */
 export class Office {
   readonly #local: Local
@@ -72,9 +72,12 @@ export class Office {
     this.#rank = Math.max(local.clock.wallNow(), ...this.#claims.map(({ rank }) => rank + 1))
   }
 
-  /** Whether a presence besides this one reports to the same audience. */
+  /** Whether a presence besides this one reports to the same audience, or may, because a table is still unknown. */
   hasOthers(counts: (node: NodeId) => boolean = () => true): boolean {
-    return this.#colleagues.some((claim) => !this.#isOwn(claim) && counts(claim.node))
+    const table = this.#audience.table?.()
+    const mayShare = (other: TableIdentity): boolean =>
+      table === undefined || table.instance === null || other.instance === null || isSameTable(table, other)
+    return this.#claims.some((claim) => !this.#isOwn(claim) && counts(claim.node) && mayShare(claim.table))
   }
 
   /** Brings the claim of this node up to date, and returns the roles. */

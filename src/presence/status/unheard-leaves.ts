@@ -13,6 +13,8 @@ import { idOf, Notes } from '../notes.ts'
 import { audienceOf } from './office.ts'
 
 const SWEEP_MS = 1_000
+/** The part of the room for notes that these reminders may fill. The audiences that still listen need the rest. */
+const ROOM = 3 / 4
 
 interface Leave {
   readonly entry: Entry<Json>
@@ -35,9 +37,11 @@ export class UnheardLeaves {
   readonly #reminders: Notes
   /** The last leave of each key. While somebody listens, only the recent ones, which that listener may miss if it closes now. */
   readonly #leaves = new ChurnMap<string, Leave>()
-  /** The audiences that have had a listener, and have none now. */
-  readonly #vacant = new Set<Json | undefined>()
-  /** When the last of them got a listener again. */
+  /** The audiences that have had a listener, and have none now. Each with the time at which it counts as gone for good. */
+  readonly #vacant = new Map<Json | undefined, number>()
+  /** When this node first saw each claim. */
+  #claims = new Map<string, number>()
+  /** When a new listener last had to learn of the leaves. */
   #takenAt = -Infinity
   #hasWarned = false
   #sweep: Timer | undefined
@@ -54,34 +58,50 @@ export class UnheardLeaves {
     this.#local = local
     this.#settleMs = local.options.downPeriodMs + graceMs
     this.#reminders = new Notes(local, NOTE_TOPICS.reminders, this.#settleMs)
+    this.#reviewAudiences([])
   }
 
   #apply({ node, joins, leaves }: Diff): void {
     const { tracker, clock } = this.#local
     if (tracker.closed) return
     if (joins.some(isClaim) || leaves.some(isClaim)) this.#reviewAudiences(leaves.filter(isClaim))
-    if (node !== tracker.id || this.#vacant.size + tracker.count(CLAIM_TOPICS.status) === 0) return
-    for (const entry of leaves.filter(({ topic }) => isUserTopic(topic))) {
+    if (!this.#isVacant && tracker.count(CLAIM_TOPICS.status) === 0) return
+    const isOwn = node === tracker.id
+    if (!isOwn && this.#leaves.size === 0) return
+    // If a user has moved on and left there, the reminder needs that later time.
+    for (const entry of leaves.filter((each) =>
+      isOwn ? isUserTopic(each.topic) : this.#leaves.has(idOf(each)),
+    )) {
       const leave = { entry, at: clock.now(), since: Math.floor(clock.wallNow()) }
       this.#forget(entry)
       this.#leaves.set(idOf(entry), leave)
-      if (this.#vacant.size > 0) this.#remindOf(leave)
+      if (this.#isVacant) this.#remindOf(leave)
       this.#sweepSoon()
     }
-    if (this.#leaves.size > 0) for (const entry of joins) this.#forget(entry)
+    if (isOwn && this.#leaves.size > 0) for (const entry of joins) this.#forget(entry)
   }
 
+  get #isVacant(): boolean {
+    return this.#vacant.size > 0 && Math.max(...this.#vacant.values()) > this.#local.clock.now()
+  }
+
+  /** A listener that began a short time ago may never have seen the recent leaves, also if this node saw it before the other one ended. */
   #reviewAudiences(ended: readonly Entry<Json>[]): void {
-    const { tracker, clock } = this.#local
-    const wasVacant = this.#vacant.size > 0
-    for (const claim of ended) this.#vacant.add(audienceOf(claim))
-    for (const claim of tracker.list(CLAIM_TOPICS.status)) this.#vacant.delete(audienceOf(claim))
-    if (this.#vacant.size > 0) for (const leave of this.#leaves.values()) this.#remindOf(leave)
-    else if (wasVacant) this.#takenAt = clock.now()
+    const { tracker, clock, options } = this.#local
+    const [now, wasVacant, claims] = [clock.now(), this.#isVacant, tracker.list(CLAIM_TOPICS.status)]
+    this.#claims = new Map(claims.map(idOfClaim).map((id) => [id, this.#claims.get(id) ?? now]))
+    const settled = claims.filter(
+      (claim) => (this.#claims.get(idOfClaim(claim)) ?? now) + this.#settleMs <= now,
+    )
+    const unheard = new Set(ended.map(audienceOf)).difference(new Set(settled.map(audienceOf)))
+    for (const audience of unheard) this.#vacant.set(audience, now + options.permdownPeriodMs)
+    for (const claim of claims) this.#vacant.delete(audienceOf(claim))
+    if (unheard.size > 0) for (const leave of this.#leaves.values()) this.#remindOf(leave)
+    if (unheard.size > 0 || wasVacant) this.#takenAt = now
   }
 
   #remindOf(leave: Leave): void {
-    if (leave.monitor !== undefined) return
+    if (leave.monitor !== undefined || !this.#local.progress.canAddNote(ROOM)) return
     const monitor = new Monitor()
     if (this.#reminders.tellOf(leave.entry, { since: leave.since }, monitor) !== undefined)
       leave.monitor = monitor
@@ -102,7 +122,7 @@ export class UnheardLeaves {
     const { tracker, clock, options } = this.#local
     this.#sweep = undefined
     if (tracker.closed) return
-    const [now, isVacant] = [clock.now(), this.#vacant.size > 0]
+    const [now, isVacant] = [clock.now(), this.#isVacant]
     const isAwaited = isVacant || now < this.#takenAt + this.#settleMs
     for (const leave of this.#leaves.values()) {
       // The rate of writes may have refused it.
@@ -126,3 +146,5 @@ export class UnheardLeaves {
 }
 
 const isClaim = ({ topic }: Entry<Json>): boolean => topic === CLAIM_TOPICS.status
+
+const idOfClaim = ({ node, incarnation, ref }: Entry<Json>): string => `${node} ${incarnation} ${ref}`

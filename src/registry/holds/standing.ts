@@ -130,7 +130,7 @@ export class Standing {
   /** After a pause, the program may ask for a key before any timer has fired. */
   noticePause(): void {
     const { thaw, clock } = this.#parts
-    const isOutdated = thaw.longPauses !== this.#longPauses || clock.now() >= this.#heardUntil
+    const isOutdated = thaw.longPauses !== this.#longPauses || this.loss !== undefined
     if (this.obstacle !== undefined || !isOutdated) return
     this.obstacle = this.#summary = 'behind'
     this.#reviewAt(Math.min(this.#dueAt, clock.now()))

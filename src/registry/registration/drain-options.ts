@@ -10,7 +10,7 @@ export interface DrainOptions {
    *
    * Without this option, a stop goes on for an HTTP request or a unary gRPC call without a response, to at most 25 s. It counts until
    * the `timeoutMs` of its function has passed, or the longest of its service if its path names none. After its response, the
-   * remaining work gets one more second. Streams, WebSockets and `until` never extend a stop. Default 7,000.
+   * remaining work gets one more second. A stream that has begun, WebSockets and `until` never extend a stop. Default 7,000.
    */
   readonly graceMs?: number | undefined
   /**
@@ -37,14 +37,14 @@ export const LONGEST_GRACE_MS = 25_000
 
 /**
  * How long the caller of a request to these services waits. If the path names no declared function, the caller may have chosen one by
- * an option. Then the longest time counts.
+ * an option. Then the longest time counts. Any service of the server may be meant.
  */
 export function timeoutOfRequest(services: readonly { readonly instance: Instance }[], path: string): number {
   const name = functionOfPath(path)
-  const instances = services.map(({ instance }) => instance)
-  const own = instances.flatMap(({ functions }) => (Object.hasOwn(functions, name) && functions[name]) || [])
-  const candidates =
-    own.length > 0 ? own : instances.flatMap((each) => [each, ...Object.values(each.functions)])
+  const candidates = services.flatMap(({ instance }) => {
+    const own = Object.hasOwn(instance.functions, name) ? instance.functions[name] : undefined
+    return own ?? [instance, ...Object.values(instance.functions)]
+  })
   return candidates.reduce((most, { timeoutMs }) => Math.max(most, timeoutMs), 0)
 }
 

@@ -17,9 +17,19 @@ export const isGrpcServer = (server: unknown): server is GrpcServer =>
 /** Node publishes each stream of each HTTP/2 server of the process there. */
 const STREAMS = 'http2.server.stream.start'
 
+/** The open calls of all gRPC servers of the process. grpc-js does not show them. */
+const calls = new Map<ServerHttp2Stream, WaitingCaller>()
+let followers = 0
+
+function follow(message: unknown): void {
+  const { stream, headers } = message as { stream: ServerHttp2Stream; headers: IncomingHttpHeaders }
+  if (headers['content-type']?.startsWith('application/grpc') !== true) return
+  calls.set(stream, new WaitingCaller(systemClock, headers[':path'], stream, stream))
+  stream.on('close', () => calls.delete(stream))
+}
+
 /**
- * grpc-js does not show its calls, so they are followed as streams of HTTP/2. A call counts as unary if its request has ended, and
- * its response has not begun.
+ * A call counts as unary if its request has ended, and its response has not begun.
  *
  * @param timeoutMs - how long the caller of a path waits
  * @param ended - aborts when the registry has closed
@@ -29,17 +39,12 @@ export function grpcParticipant(
   timeoutMs: (path: string) => number,
   ended: AbortSignal,
 ): Participant {
-  const calls = new Map<ServerHttp2Stream, WaitingCaller>()
-  const follow = (message: unknown): void => {
-    const { stream, headers } = message as { stream: ServerHttp2Stream; headers: IncomingHttpHeaders }
-    if (headers['content-type']?.startsWith('application/grpc') !== true) return
-    calls.set(stream, new WaitingCaller(systemClock, headers[':path'], stream, stream))
-    stream.on('close', () => calls.delete(stream))
-  }
-  subscribe(STREAMS, follow)
-  ended.addEventListener('abort', () => unsubscribe(STREAMS, follow))
+  if (followers++ === 0) subscribe(STREAMS, follow)
+  // A signal of its own, because Node warns of the eleventh listener on one.
+  AbortSignal.any([ended]).addEventListener('abort', () => --followers === 0 && unsubscribe(STREAMS, follow))
+  let isShutDown = false
   return {
-    finish: () => new Promise<void>((resolve) => server.tryShutdown(resolve)),
+    finish: () => new Promise<void>((resolve) => server.tryShutdown(resolve)).then(() => (isShutDown = true)),
     cut() {
       server.forceShutdown()
       return { grpcServers: 1 }
@@ -48,7 +53,7 @@ export function grpcParticipant(
     awaitedMs: () =>
       calls
         .entries()
-        .filter(([{ session, state }]) => session?.closed === true && state.remoteClose === 1)
+        .filter(([{ session, state }]) => !isShutDown && session?.closed === true && state.remoteClose === 1)
         .reduce((most, [, caller]) => Math.max(most, caller.leftMs(timeoutMs)), 0),
   }
 }

@@ -56,13 +56,13 @@ export class OwnLimits {
     }
   }
 
-  /** Notes of presence must leave room for levers and for those of other nodes, and must not make peers see a flood. */
-  get canAddNote(): boolean {
+  /** Notes of presence must leave room for levers and for those of other nodes, and must not make peers see a flood. `part`: of that room. */
+  canAddNote(part: number): boolean {
     const { budget, writeRates } = this.#known
     const { size, counts } = this.#usage
     return (
-      counts.library < mostOfKind('library', this.#options.maxEntriesPerNode) / 2 &&
-      size.library < capacityOfLibrary(budget).share / 8 &&
+      counts.library < (part * mostOfKind('library', this.#options.maxEntriesPerNode)) / 2 &&
+      size.library < (part * capacityOfLibrary(budget).share) / 8 &&
       writeRates.ownShare < 0.5
     )
   }

@@ -152,6 +152,12 @@ export class LeverDesk implements Levers {
     this.#peers.reconsider(all.filter((node) => before.has(node) !== administrators.has(node)))
   }
 
+  /** Ends the levers of authors that are no longer allowed. No event tells that of one that has stopped. */
+  endUnless(isAllowed: (node: NodeId) => boolean): void {
+    for (const { id, by } of this.list())
+      if (by.id !== this.#parts.tracker.id && !isAllowed(by.id)) this.#book.end(id, 'disallowed')
+  }
+
   /** Applies the orders of the book, and then reports. So a lookup inside a listener agrees with the event. */
   apply(report?: () => void): void {
     const { line, overlay, registrations } = this.#parts
@@ -165,10 +171,12 @@ export class LeverDesk implements Levers {
 
   /** Other nodes may still obey a lever that this one lacks: they have missed its release, or its author has stopped. */
   #releaseElsewhere(id: string): Lever {
-    const { tracker } = this.#parts
+    const { tracker, clock } = this.#parts
     const ended = this.#book.endedEarly(id)
     const isOrphan = ended?.scope === 'cluster' && tracker.getByKey(LEVER_TOPIC, id).length === 0
-    const known = isOrphan ? ended : this.#reported.find(({ lever }) => lever.id === id)?.lever
+    const known = isOrphan
+      ? ended
+      : this.#reported.find(({ lever }) => lever.id === id && lever.until > clock.wallNow())?.lever
     const isUnseen =
       ended === undefined && typeof id === 'string' && LEVER_ID.test(id) && !this.#book.isBarred(id)
     const isTold =

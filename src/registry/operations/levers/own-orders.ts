@@ -6,8 +6,8 @@ import type { Order } from './order-book.ts'
 import { LEVER_TOPIC, orderMeta, REFRESH_MS, RELEASE_META } from './order-entry.ts'
 import type { LeverEndReason } from '../../api/levers.ts'
 
-/** A release can stay for a day, and every node holds it. This is enough for all levers of 16 administrators. */
-const MAX_RELEASES = 1_024
+/** A release can stay for a day, and every node holds it. This is enough for all levers of 8 administrators, and leaves room for orders. */
+const MAX_RELEASES = 512
 
 /** The entries by which this node tells the cluster of its orders. It sends nothing while there are none. */
 export class OwnOrders {

@@ -1,5 +1,5 @@
 import { setGlobalProxyFromEnv } from 'node:http'
-import {
+import undici, {
   Agent,
   getGlobalDispatcher,
   interceptors,
@@ -176,6 +176,10 @@ test('a mock sees the body of a fetch, and a service gets each kind of body mean
   const form = new FormData()
   form.set('a', 'ü')
   expect(await post('http://echo.rollcall/form', form)).toBe('ü')
+  const ofUndici = { ...init, body: new undici.FormData(), headers: { 'accept-language': 'de' } }
+  ofUndici.body.set('a', 'ü')
+  expect(await (await undici.fetch('http://echo.rollcall/form', ofUndici as never)).text()).toBe('ü')
+  expect(await (await undici.request('http://echo.rollcall/form', ofUndici)).body.text()).toBe('ü')
 })
 
 test('sends nothing through a replaced wrapper around an older one, and names the cure', async () => {
