@@ -158,6 +158,25 @@ describe('while nobody listens', () => {
       expect(offline()).toEqual(['ada'])
     }))
 
+  test('a user who leaves just after the next listener has come is reported, although that one never saw the user', () =>
+    withSite(async ({ net, gateways: [a, b], start, enter, offline }) => {
+      const [first, tab] = [await start(), enter(a, 'ada')]
+      await net.run(8_000)
+      await net.settle(first.close())
+      await net.run(2_000)
+      // It stands for the claim of the next one, which arrives before its node has the entries of this one.
+      b.tracker.track(new Monitor(), 'rollcall/presence/status', 'listener', {
+        audience: 'listeners',
+        isFull: true,
+      })
+      await net.run(2_000)
+      tab.close()
+      await net.run(2_000)
+      await start()
+      await net.run(SETTLED_MS)
+      expect(offline()).toEqual(['ada'])
+    }))
+
   test('a node writes no more reminders after permdownPeriodMs', () =>
     withSite(
       async ({ net, gateways: [a], start, enter, reminders }) => {

@@ -75,7 +75,7 @@ export class UnheardLeaves {
       const leave = { entry, at: clock.now(), since: Math.floor(clock.wallNow()) }
       this.#forget(entry)
       this.#leaves.set(idOf(entry), leave)
-      if (this.#isVacant) this.#remindOf(leave)
+      if (this.#isUnheard) this.#remindOf(leave)
       this.#sweepSoon()
     }
     if (isOwn && this.#leaves.size > 0) for (const entry of joins) this.#forget(entry)
@@ -83,6 +83,11 @@ export class UnheardLeaves {
 
   get #isVacant(): boolean {
     return this.#vacant.size > 0 && Math.max(...this.#vacant.values()) > this.#local.clock.now()
+  }
+
+  /** A new listener may get the entries of this node only after a user has left, and so never see that user. */
+  get #isUnheard(): boolean {
+    return this.#isVacant || this.#local.clock.now() < this.#takenAt + this.#settleMs
   }
 
   /** A listener that began a short time ago may never have seen the recent leaves, also if this node saw it before the other one ended. */
@@ -122,12 +127,11 @@ export class UnheardLeaves {
     const { tracker, clock, options } = this.#local
     this.#sweep = undefined
     if (tracker.closed) return
-    const [now, isVacant] = [clock.now(), this.#isVacant]
-    const isAwaited = isVacant || now < this.#takenAt + this.#settleMs
+    const [now, isVacant, isUnheard] = [clock.now(), this.#isVacant, this.#isUnheard]
     for (const leave of this.#leaves.values()) {
       // The rate of writes may have refused it.
-      if (isVacant) this.#remindOf(leave)
-      const keptMs = isAwaited && leave.monitor !== undefined ? options.permdownPeriodMs : this.#settleMs
+      if (isUnheard) this.#remindOf(leave)
+      const keptMs = isUnheard && leave.monitor !== undefined ? options.permdownPeriodMs : this.#settleMs
       if (now < leave.at + keptMs) continue
       if (isVacant && leave.monitor === undefined) this.#warnOfLoss()
       this.#forget(leave.entry)
