@@ -38,7 +38,7 @@ async function startSite(net: SimNode['net'], options: SimNodeOptions) {
 }
 
 const withSite = (work: (site: Site) => Promise<void>, options: SimNodeOptions = {}, seed = 1) =>
-  simulate({ seed }, async (net) => work(await startSite(net, options)))
+  simulate({ seed, loss: seed % 2 === 0 ? 0.1 : 0 }, async (net) => work(await startSite(net, options)))
 
 describe('the last listener', () => {
   test('reports its own users and those who have left, but none of a node that stays up', () =>
@@ -238,7 +238,7 @@ describe('while nobody listens', () => {
 })
 
 test.each(Array.from({ length: effort(30, 2) }, (_, at) => at + 1))(
-  'P6 holds through deployments of the only listener, and no connected user goes offline, seed %i',
+  'P6 holds through deployments of the only listener, with loss and short cuts, and no connected user goes offline, seed %i',
   (seed) =>
     withSite(
       async ({ net, gateways, start, enter, table, offline }) => {
@@ -255,13 +255,20 @@ test.each(Array.from({ length: effort(30, 2) }, (_, at) => at + 1))(
             else tabs.delete(key)
           }
         }
+        let listener = await start()
+        // The gateways must have seen a listener, or they keep nothing.
+        await churn(5_000)
         for (let round = 0; round < 6; round++) {
-          const listener = await start()
-          await churn(random.pick([100, 1_500, 10_000, 60_000]))
+          if (random.next() < 0.4) net.isolate(gateways[1])
+          await churn(random.pick([0, 100, 1_500]))
+          const next = random.next() < 0.3 ? await start() : undefined
           await net.settle(listener.close())
+          await churn(random.pick([0, 1_000]))
+          net.heal()
           await churn(random.pick([0, 1_000, 60_000]))
+          listener = next ?? (await start())
+          await churn(random.pick([0, 10_000, 60_000]))
         }
-        await start()
         await net.run(SETTLED_MS)
         expect(table.wrong([...tabs.keys(), 'steady a', 'steady b'])).toEqual([])
         expect(offline().filter((key) => key.startsWith('steady'))).toEqual([])

@@ -28,8 +28,11 @@ interface Leave {
 const followed = new WeakSet<object>()
 
 /**
- * While an audience has lost its last listener, writes a reminder of each user who leaves this node. So the next listener can report
- * them (S8). It runs until the node closes, because users stay when their presence closes.
+ * While an audience is unheard, writes a reminder of each user who has left this node, so that its next listener can report them (S8).
+ * It runs until the node closes, because users stay when their presence closes.
+ *
+ * An audience is unheard from the end of one of its claims until this node has known another one for a settling time, or for
+ * `permdownPeriodMs` if none comes. A younger listener does not count, because it may get this node's entries only after the leave.
  */
 export class UnheardLeaves {
   readonly #local: PresenceNode
@@ -37,12 +40,11 @@ export class UnheardLeaves {
   readonly #reminders: Notes
   /** The last leave of each key. While somebody listens, only the recent ones, which that listener may miss if it closes now. */
   readonly #leaves = new ChurnMap<string, Leave>()
-  /** The audiences that have had a listener, and have none now. Each with the time at which it counts as gone for good. */
-  readonly #vacant = new Map<Json | undefined, number>()
   /** When this node first saw each claim. */
   #claims = new Map<string, number>()
-  /** When a new listener last had to learn of the leaves. */
-  #takenAt = -Infinity
+  /** When each unheard audience last lost a claim. */
+  readonly #endedAt = new Map<Json | undefined, number>()
+  #unheardUntil = -Infinity
   #hasWarned = false
   #sweep: Timer | undefined
 
@@ -65,7 +67,7 @@ export class UnheardLeaves {
     const { tracker, clock } = this.#local
     if (tracker.closed) return
     if (joins.some(isClaim) || leaves.some(isClaim)) this.#reviewAudiences(leaves.filter(isClaim))
-    if (!this.#isVacant && tracker.count(CLAIM_TOPICS.status) === 0) return
+    if (!this.#isUnheard && tracker.count(CLAIM_TOPICS.status) === 0) return
     const isOwn = node === tracker.id
     if (!isOwn && this.#leaves.size === 0) return
     // If a user has moved on and left there, the reminder needs that later time.
@@ -81,28 +83,24 @@ export class UnheardLeaves {
     if (isOwn && this.#leaves.size > 0) for (const entry of joins) this.#forget(entry)
   }
 
-  get #isVacant(): boolean {
-    return this.#vacant.size > 0 && Math.max(...this.#vacant.values()) > this.#local.clock.now()
-  }
-
-  /** A new listener may get the entries of this node only after a user has left, and so never see that user. */
   get #isUnheard(): boolean {
-    return this.#isVacant || this.#local.clock.now() < this.#takenAt + this.#settleMs
+    return this.#local.clock.now() < this.#unheardUntil
   }
 
-  /** A listener that began a short time ago may never have seen the recent leaves, also if this node saw it before the other one ended. */
   #reviewAudiences(ended: readonly Entry<Json>[]): void {
     const { tracker, clock, options } = this.#local
-    const [now, wasVacant, claims] = [clock.now(), this.#isVacant, tracker.list(CLAIM_TOPICS.status)]
-    this.#claims = new Map(claims.map(idOfClaim).map((id) => [id, this.#claims.get(id) ?? now]))
-    const settled = claims.filter(
-      (claim) => (this.#claims.get(idOfClaim(claim)) ?? now) + this.#settleMs <= now,
-    )
-    const unheard = new Set(ended.map(audienceOf)).difference(new Set(settled.map(audienceOf)))
-    for (const audience of unheard) this.#vacant.set(audience, now + options.permdownPeriodMs)
-    for (const claim of claims) this.#vacant.delete(audienceOf(claim))
-    if (unheard.size > 0) for (const leave of this.#leaves.values()) this.#remindOf(leave)
-    if (unheard.size > 0 || wasVacant) this.#takenAt = now
+    const [now, claims] = [clock.now(), tracker.list(CLAIM_TOPICS.status)]
+    const seenAt = (claim: Entry<Json>): number => this.#claims.get(idOfClaim(claim)) ?? now
+    this.#claims = new Map(claims.map((claim) => [idOfClaim(claim), seenAt(claim)]))
+    for (const claim of ended) this.#endedAt.set(audienceOf(claim), now)
+    this.#unheardUntil = -Infinity
+    for (const [audience, endedAt] of this.#endedAt) {
+      const oldest = Math.min(...claims.filter((claim) => audienceOf(claim) === audience).map(seenAt))
+      const until = Math.min(oldest + this.#settleMs, endedAt + options.permdownPeriodMs)
+      if (until <= now) this.#endedAt.delete(audience)
+      this.#unheardUntil = Math.max(this.#unheardUntil, until)
+    }
+    if (this.#isUnheard) for (const leave of this.#leaves.values()) this.#remindOf(leave)
   }
 
   #remindOf(leave: Leave): void {
@@ -127,16 +125,16 @@ export class UnheardLeaves {
     const { tracker, clock, options } = this.#local
     this.#sweep = undefined
     if (tracker.closed) return
-    const [now, isVacant, isUnheard] = [clock.now(), this.#isVacant, this.#isUnheard]
+    const [now, isUnheard] = [clock.now(), this.#isUnheard]
     for (const leave of this.#leaves.values()) {
       // The rate of writes may have refused it.
       if (isUnheard) this.#remindOf(leave)
       const keptMs = isUnheard && leave.monitor !== undefined ? options.permdownPeriodMs : this.#settleMs
       if (now < leave.at + keptMs) continue
-      if (isVacant && leave.monitor === undefined) this.#warnOfLoss()
+      if (isUnheard && leave.monitor === undefined) this.#warnOfLoss()
       this.#forget(leave.entry)
     }
-    this.#hasWarned &&= isVacant
+    this.#hasWarned &&= isUnheard
     if (this.#leaves.size > 0) this.#sweepSoon()
   }
 
@@ -144,7 +142,7 @@ export class UnheardLeaves {
     if (this.#hasWarned) return
     this.#hasWarned = true
     this.#local.warn(
-      'the last listener of the event status, or the last writer of a table of last seen, has closed. This node has no room for further users who leave, so the next one will not report them. Correct your table when presence.authoritative is true, as recordLastSeen does',
+      'the last listener of the event status, or the last writer of a table of last seen, has closed. This node has no room for further users who leave, so the next one may not report them. Correct your table when presence.authoritative is true, as recordLastSeen does',
     )
   }
 }
