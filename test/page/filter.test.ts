@@ -64,6 +64,7 @@ test.each([
   ['shard=177', ['N1/5/12']],
   ['mail shard=177-B', ['N1/5/20']],
   ['code=503', ['N1/5/20']],
+  ['code=5', ['N1/5/20']],
   ['constructor=1', []],
 ])('%s, typed letter by letter, finds %j', (q, ids) => {
   const search = searchIn(shards, filterServices)

@@ -7,7 +7,7 @@ import type { Api } from './api.ts'
 import { servicesOf } from './catalog.ts'
 import { Connection, type StreamEvent } from './connection.ts'
 import { describeEvent, describeRecord, type EventLine } from './describe-event.ts'
-import type { Known } from './lever-kinds.ts'
+import { isForCluster, type Known } from './lever-kinds.ts'
 import { messageOf } from './read-error.ts'
 import { parseJson } from './parse-json.ts'
 import { Refresher } from './refresher.ts'
@@ -37,6 +37,8 @@ export interface PageState {
   readonly nodes: readonly NodeInfo[] | undefined
   /** The levers in force, oldest first. */
   readonly levers: readonly Lever[] | undefined
+  /** The last expiry of the levers for the cluster that the page has seen, but not seen to end. Ms since the epoch, or 0. */
+  readonly leversUntil: number
   /** Newest first: the events of the stream, then earlier records of the journal. `at`: ms since the epoch. */
   readonly events: readonly (EventLine & { readonly number: number; readonly at: number })[]
 }
@@ -51,6 +53,7 @@ const INITIAL_STATE: PageState = {
   stale: [],
   nodes: undefined,
   levers: undefined,
+  leversUntil: 0,
   events: [],
 }
 
@@ -78,6 +81,8 @@ export class Store {
   readonly #publisher: Refresher
   /** Messages of the reads that failed, by reader. */
   readonly #problems = new Map<string, string>()
+  /** The expiry of each lever that counts for `leversUntil`. */
+  readonly #expiries = new Map<string, number>()
   #state = INITIAL_STATE
   /** Number of events `begin` and `reset`. */
   #resets = 0
@@ -95,7 +100,7 @@ export class Store {
       instances: this.#reader('instances', 2_000, Infinity, () => this.#readInstances()),
       // Events tell of most changes of a node, but not of its name or the end of its flapping.
       nodes: this.#reader('nodes', 1_000, 30_000, async () => this.#set({ nodes: await api.nodes() })),
-      levers: this.#reader('levers', 1_000, Infinity, async () => this.#set({ levers: await api.levers() })),
+      levers: this.#reader('levers', 1_000, Infinity, async () => this.#setLevers(await api.levers())),
       stale: this.#reader('stale', 1_000, 10_000, () => this.#readStale()),
       journal: this.#reader('journal', 2_000, Infinity, () => this.#readJournal()),
     }
@@ -185,7 +190,13 @@ export class Store {
   /** @param end - undefined: the lever was pulled. */
   #leverChanged(lever: Lever, end: LeverEndReason | undefined): void {
     const others = this.#state.levers?.filter(({ id }) => id !== lever.id)
-    this.#set({ levers: others && end === undefined ? [...others, lever] : others })
+    this.#expiries.delete(lever.id)
+    this.#setLevers(others && end === undefined ? [...others, lever] : others)
+  }
+
+  #setLevers(levers: readonly Lever[] | undefined): void {
+    for (const { id, until } of levers?.filter(isForCluster) ?? []) this.#expiries.set(id, until)
+    this.#set({ levers, leversUntil: Math.max(0, ...this.#expiries.values()) })
   }
 
   async #readInstances(): Promise<void> {

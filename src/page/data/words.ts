@@ -11,15 +11,15 @@ export interface Word {
   readonly letters: string
   /** Whether it begins with a letter or a digit. Any other word, such as `:8080`, matches anywhere. */
   readonly needsStart: boolean
-  /** Whether it is the id of an instance, or `field=value`. Then it is not the start of a word: `n/7/1` does not find `n/7/12`. */
+  /** Whether it is the id of an instance. Then it is not the start of a word: `n/7/1` does not find `n/7/12`. */
   readonly isWhole: boolean
   /** Whether it follows a negation. Only then it matches a negated word: `ready` does not find `not ready`. */
   readonly isNegated: boolean
 }
 
 const NEGATIONS = ['not', 'none']
-/** The end of an id, also in the form of `shortIdOf`, or a field with its value. */
-const WHOLE = /\/(?:\d+|…)\/\d+$|.=./
+/** The end of an id, also in the form of `shortIdOf`. */
+const WHOLE = /\/(?:\d+|…)\/\d+$/
 
 /** Takes the code of a character in lower case. Other scripts do not count, because some have no spaces between words. */
 const isLetterOrDigit = (code: number): boolean => (code >= 97 && code <= 122) || (code >= 48 && code <= 57)

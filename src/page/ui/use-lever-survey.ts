@@ -2,7 +2,6 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { OBEDIENCE_SURVEY_MS } from '../../registry/api/obedience.ts'
 import type { Examination } from '../../registry/operations/doctor/types.ts'
 import type { Api } from '../data/api.ts'
-import { isForCluster } from '../data/lever-kinds.ts'
 import type { PageState } from '../data/store.ts'
 import { useSurvey, type Survey } from './use-survey.ts'
 
@@ -14,15 +13,14 @@ export interface LeverSurvey extends Survey<Examination> {
   readonly isUnsure: boolean
 }
 
-/** Whether the node has restarted, and a lever for the cluster that the page saw before that has not yet expired. */
-function useMayHaveLostLevers({ nodes, levers = [], status }: PageState): boolean {
+/** Whether the node has restarted, and a lever for the cluster that the page saw before that has neither expired nor been released. */
+function useMayHaveLostLevers({ nodes, leversUntil, status }: PageState): boolean {
   const self = nodes?.find((node) => node.self)
   const process = self && `${self.id} ${self.incarnation}`
-  const seen = useRef({ process, until: 0, lostUntil: 0 }).current
-  if (seen.process !== undefined && seen.process !== process) seen.lostUntil = seen.until
+  const seen = useRef({ process, lostUntil: 0 }).current
+  if (seen.process !== undefined && seen.process !== process) seen.lostUntil = leversUntil
   seen.process = process
-  seen.until = Math.max(seen.until, ...levers.filter(isForCluster).map(({ until }) => until))
-  return status !== undefined && status.at < seen.lostUntil
+  return status !== undefined && status.at < Math.min(seen.lostUntil, leversUntil)
 }
 
 /**

@@ -102,6 +102,24 @@ describePage('the page says what a lever does', (fixture) => {
     },
   )
 
+  test('after a restart of its own node, no banner tells of a lever that was released before', async () => {
+    const { nodes, url, stopServer, serve } = await startCluster()
+    const [a] = nodes
+    const { id } = a.registry.levers.pull({ kind: 'out-of-service', service: 'Mail', ...TERMS })
+    const driver = await fixture().open({ url, hash: '#/levers' })
+    await waitFor(async () => expect(await driver.panel('In force')).toContain('service Mail'))
+    a.registry.levers.release(id)
+    await waitFor(async () => expect(await driver.panel('In force')).toContain('No lever is in force'))
+    await driver.page.route('**/v1/cluster*', (route) => route.abort())
+    await driver.go('#/nodes', 'Nodes')
+    await stopServer()
+    await a.close()
+    await a.restart({ sameIdentity: false })
+    await serve()
+    await waitFor(async () => expect(await driver.page.locator(`main a[href*="${a.id}"]`).count()).toBe(1))
+    expect(await driver.text('main')).not.toContain('may still obey')
+  })
+
   test('a lever stays in force when another administrator stops and starts again', async () => {
     const { nodes, url } = await startCluster()
     const [, b] = nodes
