@@ -20,6 +20,7 @@ async function line(net: SimulatedNetwork, allowed: readonly string[]): Promise<
     NAMES.map((name, at) =>
       createRegistry({
         name,
+        administrators: ['c'],
         clock: net.clock,
         random: net.random,
         transport: net.transport({
@@ -77,3 +78,14 @@ test('a node that is no longer allowed goes down and is forgotten at the next ti
     expect(events).toHaveLength(3)
   })
 })
+
+test('the levers of an administrator end when it is no longer allowed', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { a, b, c, allow } = await line(net, ['b', 'c'])
+    c.levers.pull({ kind: 'out-of-service', service: 'b', reason: 'test', forMs: 600_000 })
+    await net.until('a obeys', 20_000, () => a.levers.list().length === 1)
+    allow.delete('c')
+    await net.until('a has dropped the lever', 5_000, () => a.levers.list().length === 0)
+    expect(b.levers.list()).toHaveLength(1)
+    await net.settle(Promise.all([a, b, c].map((registry) => registry.close())))
+  }))

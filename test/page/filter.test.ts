@@ -71,3 +71,15 @@ test.each([
   for (let length = 0; length < q.length; length++) search({ q: q.slice(0, length) })
   expect(search({ q }).flatMap(({ rows }) => rows.map((row) => row.instance.id))).toEqual(ids)
 })
+
+test.each([
+  [{ state: 'unready' }, ['2']],
+  [{ version: '2.0.0' }, ['3']],
+  [{ zone: 'west' }, ['4']],
+  [{ node: 'n2' }, ['5']],
+])('the choice %j keeps only %j', (filter, ids) => {
+  const differences = [{}, { state: 'unready' }, { version: '2.0.0' }, { zone: 'west' }, { node: 'n2' }]
+  const instances = differences.map((fields, at) => instance({ id: `${at + 1}`, ...fields }))
+  const found = filterServices(servicesOf(instances, [], [node(), node({ id: 'n2' })], []), filter)
+  expect(found.flatMap(({ rows }) => rows.map((row) => row.instance.id))).toEqual(ids)
+})

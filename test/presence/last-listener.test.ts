@@ -93,6 +93,20 @@ describe('the last listener', () => {
       expect(table.writes).toEqual(['ada online', 'bob online', 'ada offline'])
     }))
 
+  test('that has missed its successor makes that one correct its reports', () =>
+    withSite(async ({ net, gateways, start, enter, table }) => {
+      const [first, second] = [await start(), await start()]
+      enter(first, 'ada')
+      await net.run(8_000)
+      // The first one hears nothing, but the others hear it.
+      net.oneWay([...gateways, second], first)
+      enter(gateways[0], 'ada')
+      await net.run(2_000)
+      await net.settle(first.close())
+      await net.run(SETTLED_MS)
+      expect([second.tracker.closed, table.wrong(['ada'])]).toEqual([false, []])
+    }))
+
   test.each([0, 1, 3, 10])('of servers that stop %i ms apart leaves all their users offline', (apartMs) =>
     withSite(async ({ net, gateways, listen, enter, table }) => {
       for (const node of gateways) for (const key of ['both', node.name]) enter(listen(node), key)
