@@ -126,12 +126,12 @@ module.exports = {
     only('presence', [
       '^node_modules/(denque|partysocket|(@types/)?phoenix)/',
       '^src/core/(frame|json)\\.ts$',
-      '^src/tracker/(arguments|local-node|ports|tracker|types|trust/entry-kinds|monitors/(follow|listeners|monitor|monitor-of|monitor-state))\\.ts$',
+      '^src/tracker/(arguments|knowledge/reasons|local-node|ports|tracker|types|trust/entry-kinds|monitors/(follow|listeners|monitor|monitor-of|monitor-state))\\.ts$',
       '^(node:)?(crypto|events|util)$',
     ]),
     only('pubsub', [
       '^node_modules/(denque|socket\\.io-adapter)/',
-      '^src/core/(copy-json|frame|json|name|scale)\\.ts$',
+      '^src/core/(copy-json|frame|json|knowledge/state|name|scale)\\.ts$',
       '^src/wire/(check|limits|pubsub-message)\\.ts$',
       '^src/tracker/(arguments|local-node|ports|pubsub-port|tracker|types|log/repeated-warnings|membership/node-entry|monitors/(follow|listeners|monitor|monitor-of|monitor-state))\\.ts$',
       '^src/optional-packages/',
@@ -164,7 +164,7 @@ module.exports = {
       REGISTRY_API,
       '^src/(node/(create|create-options)|core/json|registry/health/(types|describe-failure)|console/server/console)\\.ts$',
       '^src/registry/(definition/(definition|local-addresses)|registration/(handle|observation|drain-options|grpc-server|server-address)|lifecycle/(lifecycle|options))\\.ts$',
-      '^src/tracker/(log/(logger|join-progress)|monitors/follow)\\.ts$',
+      '^src/tracker/(log/logger|monitors/follow)\\.ts$',
       '^src/(calls/http|node/settings|optional-packages)/',
       '^(node:)?(child_process|crypto|dns/promises|events|http|net|os|path|util)$',
     ]),

@@ -446,11 +446,10 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     if (entries.length === 0 || this.listenerCount(event) === 0) return
     this.#events.push(() => {
       const { id } = this.#local.tracker
-      const { catchingUp } = this.#local
       const { isMine } = this.#responsibilities[event]
       // The first sync brings users who came long ago, and may bring them before the older claims of other listeners.
       // This node would then wrongly take itself to be responsible for them.
-      const isOldNews = event === 'online' && catchingUp.expectsFirstSync
+      const isOldNews = event === 'online' && !this.#local.knowledge.has('presence')
       for (const entry of entries) {
         if (this.#closed) return
         const responsible = isMine && !(isOldNews && entry.node !== id)

@@ -35,7 +35,8 @@ export class RoomState {
     const sourceOf = (grace: boolean): FeedSource => ({
       rows: (topic, keys) => this.rows(topic, keys, grace),
       count: (topic) => this.count(topic, grace),
-      firstSync: () => local.catchingUp.firstSync(),
+      firstSync: () =>
+        local.knowledge.has('presence') ? undefined : local.knowledge.wait('presence').then(() => undefined),
       show: (topic, rows) => presenter.show(topic, rows),
       fetch: presenter.fetch,
     })

@@ -1,6 +1,7 @@
 import { outsideRequests } from '../base/context.ts'
 import { RollcallError } from '../base/errors.ts'
 import type { NodeId } from '../core/frame.ts'
+import { MAX_WAIT_MS, type Outcome } from '../core/knowledge/state.ts'
 import type { LocalNode } from '../tracker/local-node.ts'
 import type { PubSubEnd } from '../tracker/membership/node-entry.ts'
 import type { ListedEnd, PubSubLink } from '../tracker/pubsub-port.ts'
@@ -83,6 +84,11 @@ export class OwnMember {
     return this.#receivers(({ idle }) => idle !== true)
   }
 
+  subscribed(): void {
+    this.sender.hasSubscribed = true
+    if (this.sender.isWaitingForMembers) this.#board.local.waits.wake()
+  }
+
   setIdle(isIdle: boolean): void {
     if (this.receiver?.setFlag('idle', isIdle) === true) this.#board.announce()
   }
@@ -107,7 +113,7 @@ export class OwnMember {
     if (users.length === 0) return
     this.#joining.clear()
     // Of two nodes that announce themselves and then exchange their entries, at least one learns of the other.
-    await this.#board.local.catchingUp.exchanged()
+    await this.#board.local.deliveries.exchanged()
     void this.#stopHolding()
     await receiver?.knowsMembers()
     this.#followUsers()
@@ -117,17 +123,15 @@ export class OwnMember {
   /** The program may end its process right after it, so it logs once if the messages are still here. */
   async flush(only?: NodeId): Promise<void> {
     await Promise.all([this.#flush(only), only === undefined && this.receiver?.knownToSenders()])
-    if (this.#hasLoggedWait || !this.sender.isHolding || !this.#board.local.catchingUp.lacksCluster) return
+    if (this.#hasLoggedWait || !this.sender.isHolding || this.#board.local.knowledge.has('pubsub')) return
     this.#hasLoggedWait = true
     this.#board.losses.logNotJoined(this.#name)
   }
 
   async #flush(only?: NodeId): Promise<void> {
-    const { catchingUp, pubsub } = this.#board.local
     if (this.sender.isHolding) {
       this.#hasHeld = true
-      await this.#search()
-      if (pubsub.parts.transport.neighbours().length > 0) await catchingUp.exchanged()
+      await this.#findMembers()
     }
     await this.sender.flush(only)
   }
@@ -217,19 +221,25 @@ export class OwnMember {
    * others to find it again. It is taken for the second if it was just down, or if the messages would otherwise reach nobody.
    */
   #mayLackMembers(): boolean {
-    const { catchingUp } = this.#board.local
-    if (catchingUp.lacksCluster) return true
-    if (!catchingUp.hasMetLoneNode(this.#createdAt)) return false
-    return catchingUp.wereSeedsDown || (this.others.length === 0 && !this.sender.hasSubscribed)
+    const [{ knowledge, tracker }, isJob] = [this.#board.local, !this.sender.hasSubscribed]
+    if (!knowledge.has(isJob ? 'job' : 'pubsub')) return true
+    const { firstSyncAt = -Infinity, hasInformedPeer, wereSeedsDown } = knowledge.state
+    if (hasInformedPeer || this.#createdAt >= firstSyncAt + MAX_WAIT_MS || tracker.nodes().length > 2)
+      return false
+    return wereSeedsDown || (isJob && this.others.length === 0)
   }
 
-  #search(): Promise<void> {
-    const isOver = (): boolean => !this.sender.isWaitingForMembers || !this.#mayLackMembers()
-    return (this.#searched ??= this.#board.local.catchingUp.search(isOver))
+  /** Dials the seeds often while members may be missing, but only once for 5 s. The exchange then brings those that have just come. */
+  async #findMembers(): Promise<void> {
+    const { waits, seedSearch, deliveries, views } = this.#board.local
+    const found = (): Outcome | undefined =>
+      this.sender.isWaitingForMembers && this.#mayLackMembers() ? undefined : 'assumed'
+    await (this.#searched ??= waits.until(found).then(seedSearch.begin()))
+    if (views.neighbours().length > 0) await deliveries.exchanged()
   }
 
   async #stopHolding(): Promise<void> {
-    if (this.#mayLackMembers()) await this.#search()
+    if (this.#mayLackMembers()) await this.#findMembers()
     this.sender.stopHolding()
   }
 

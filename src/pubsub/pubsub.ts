@@ -132,7 +132,7 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
     const { receiver } = this.#member
     if (receiver === undefined || this.#user.options.publishOnly)
       throw argumentError('The topic', topic, 'a pubsub with the option publishOnly cannot subscribe')
-    this.#member.sender.hasSubscribed = true
+    this.#member.subscribed()
     return subscription(receiver.subscriptions.add(topic, listener as Listener, until, this.#subscriber))
   }
 

@@ -66,7 +66,7 @@ export class Receiver implements InboxOwner {
 
   /** After a pause of this node, a sender is noted at once, because the news of its end may follow in the same turn. */
   expect(end: ListedEnd): void {
-    const wasPaused = this.readyAt !== undefined && this.local.thaw.isBehind
+    const wasPaused = this.readyAt !== undefined && !this.local.knowledge.has('caughtUp')
     if (wasPaused && end.role === 'sender' && end.status !== 'down')
       this.links.getOrInsertComputed(keyOf(end), () => new Inbox(this, end.node))
   }

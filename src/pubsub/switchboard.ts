@@ -86,9 +86,9 @@ export class Switchboard implements PubSubDriver, Board {
   awaitReadiness(): void {
     if (this.#awaitsReadiness) return
     this.#awaitsReadiness = true
-    void this.local.readiness.wait(true).then((isReady) => {
+    void this.local.knowledge.wait('serving').then((outcome) => {
       this.#awaitsReadiness = false
-      if (isReady) for (const member of this.members.values()) void member.nodeReady()
+      if (outcome !== undefined) for (const member of this.members.values()) void member.nodeReady()
     })
   }
 

@@ -1,7 +1,6 @@
 import type { RollcallError } from '../base/errors.ts'
 import type { Clock } from '../base/time/clock.ts'
 import { inBackground } from '../base/time/system.ts'
-import type { Readiness } from '../tracker/readiness.ts'
 import type { RegistryNode } from './api/node.ts'
 import { CallTracker } from './balance/call-tracker.ts'
 import { Holds } from './holds/holds.ts'
@@ -50,18 +49,16 @@ export class RegistryParts {
   readonly unavailable: UnavailableServices
   readonly levers: LeverDesk
   readonly doctor: Doctor
-  readonly readiness: Readiness
   readonly log: RegistryLog
   readonly #audit: AuditTrail
   #unfollow: () => void = () => undefined
 
   constructor(local: RegistryNode, options: ResolvedRegistryBehaviour, outlet: Outlet) {
-    const { tracker, clock, readiness } = local
+    const { tracker, clock } = local
     const { queries, log } = options
     this.local = local
     this.clock = clock
     this.queries = queries
-    this.readiness = readiness
     this.log = log
     // No two lives of a node share an incarnation, and no two nodes share an id.
     const epoch = `${tracker.id}/${this.incarnation}`
@@ -99,7 +96,6 @@ export class RegistryParts {
       ...options,
       ...local,
       drain,
-      isNodeReady: () => readiness.unreadyReason === undefined,
       incarnation: () => this.incarnation,
       probeFailed: (instance, run, isVerdict) => {
         log.probeFailed(instance, run, isVerdict)
@@ -129,7 +125,6 @@ export class RegistryParts {
     this.holds = new Holds({
       ...core,
       calls: this.calls,
-      joining: this.lookups.joining,
       majority: this.lookups.majority,
       lifecycle: this.lifecycle,
       registrations,

@@ -4,7 +4,7 @@ import { keyOfVersion, shareClass } from '../base/copies.ts'
 import { RollcallError } from '../base/errors.ts'
 import { Emitter } from '../base/emitter.ts'
 import type { Clock } from '../base/time/clock.ts'
-import type { UnreadyReason } from '../tracker/readiness.ts'
+import { unreadyReasonOf, whyNotJoined, type UnreadyReason } from '../tracker/knowledge/reasons.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import type { AnyTopics, NodeInfo } from '../tracker/types.ts'
 import { callOptionsOf } from './definition/definition.ts'
@@ -117,7 +117,7 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
   }
 
   /** @internal */
-  get lookups(): Pick<Lookups, 'selectorOfCalls' | 'follow' | 'joining'> {
+  get lookups(): Pick<Lookups, 'selectorOfCalls' | 'follow'> {
     return this.#parts.lookups
   }
 
@@ -143,12 +143,12 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
 
   /** True while everything known of other nodes may be old: this node is isolated, frozen, or behind. */
   get degraded(): boolean {
-    return this.frozen || this.#parts.index.nodes.isDegraded || this.local.thaw.isBehind
+    return this.frozen || this.#parts.index.nodes.isDegraded || !this.local.knowledge.has('caughtUp')
   }
 
   /** @internal Undefined: the node is ready. */
   get unreadyReason(): UnreadyReason | undefined {
-    return this.#parts.readiness.unreadyReason
+    return unreadyReasonOf(this.#parts.local)
   }
 
   /**
@@ -159,9 +159,10 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
    * or after 30 s at the latest if its join is still under way.
    */
   get whyListIsIncomplete(): string | undefined {
-    const { readiness } = this.#parts
-    const why = readiness.whyNotJoined()
-    return why !== undefined && readiness.isJoinOverdue && this.services().length > 0 ? undefined : why
+    const why = this.whyNotJoined
+    return why !== undefined && this.local.knowledge.has('feeds') && this.services().length > 0
+      ? undefined
+      : why
   }
 
   /**
@@ -214,7 +215,7 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
 
   /** @internal For people. Undefined unless this node is still joining. */
   get whyNotJoined(): string | undefined {
-    return this.#parts.readiness.whyNotJoined()
+    return whyNotJoined(this.#parts.local)
   }
 
   /** The registrations of this process, oldest first. */

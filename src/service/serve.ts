@@ -86,12 +86,13 @@ export async function serve<Metadata extends object>(
       )
     : { server: handler, close: (): void => undefined }
   if (!isOwn && !isGrpcServer(server) && server.listening) noteService(server, service.name)
-  const endSearch = registry.local.catchingUp.seedSearch.begin()
+  const endSearch = registry.local.seedSearch.begin()
   const { lifecycle } = registry
   const isLate = lifecycle.isShutDown
   let endReport = (): void => undefined
-  const isFirstNode = firstNodeRule(registry, aloneMs)
-  registry.lookups.joining.setFirstNodeRule(service.name, isFirstNode)
+  // Under systemd, a node that is no seed may be the first too. The old process has stopped already, so waiting would protect nothing.
+  const isForSeeds = aloneMs === undefined && !isAwaitedBySystemd()
+  registry.local.knowledge.setFirstNodeRule(service.name, { aloneMs, isForSeeds })
   try {
     registration = registry.registerServed(
       simulated === undefined ? service : { ...service, address: simulated.address },
@@ -100,7 +101,7 @@ export async function serve<Metadata extends object>(
     endReport = reportLongWait(registry, registration)
     if (registration.active) registration.endSignal.addEventListener('abort', closeServer)
     else closeServer()
-    if (await registration.whenReadyOrFirst(observation, isFirstNode)) served = registration
+    if (await registration.whenServing(observation)) served = registration
     else if (!registration.isDraining && !lifecycle.isShutDown) throw endedEarly(registry, service.name)
   } catch (error) {
     registration?.unregister()
@@ -128,11 +129,6 @@ export async function serve<Metadata extends object>(
     })
   }
   return served
-}
-
-/** Under systemd, a node that is no seed may be the first too. The old process has stopped already, so waiting would protect nothing. */
-function firstNodeRule({ local }: Registry, aloneMs: number | undefined): () => boolean {
-  return () => local.catchingUp.seemsFirst(aloneMs, aloneMs !== undefined || isAwaitedBySystemd())
 }
 
 function endedEarly(registry: Registry, name: string): RollcallError {

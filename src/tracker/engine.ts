@@ -1,5 +1,6 @@
 import type { Entry, Head, NodeId } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
+import { ALONE_MS } from '../core/knowledge/state.ts'
 import { OF_DOWN_PERIOD } from '../core/life/deadlines.ts'
 import { NO_HEAD } from '../core/owner-state.ts'
 import type { Draft } from '../core/writer.ts'
@@ -11,6 +12,11 @@ import { FailureDetector } from './failure-detector.ts'
 import { Broadcaster } from './gossip/broadcaster.ts'
 import { GossipReceiver } from './gossip/receiver.ts'
 import { RepairQueue } from './gossip/repair-queue.ts'
+import { Deliveries } from './knowledge/deliveries.ts'
+import { createKnowledge } from './knowledge/create.ts'
+import type { NodeKnowledge } from './knowledge/knowledge.ts'
+import { Waits } from './knowledge/waits.ts'
+import { describeLateSync } from './log/join-progress.ts'
 import { KnownNodes } from './membership/known-nodes.ts'
 import type { Members } from './membership/members.ts'
 import type { PubSubEnd } from './membership/node-entry.ts'
@@ -19,12 +25,11 @@ import { OwnerEntries } from './membership/owner-entries.ts'
 import type { ResolvedTrackerOptions } from './options.ts'
 import type { Channel, TransportEvents } from './ports.ts'
 import { PubSubPort } from './pubsub-port.ts'
-import { CatchingUp } from './sync/catching-up.ts'
 import { Excerpts } from './sync/excerpts.ts'
 import { Reconciler } from './sync/reconciler.ts'
+import { SeedSearch } from './sync/seed-search.ts'
 import type { StalledOwners } from './sync/stalled-owners.ts'
 import { Syncer } from './sync/syncer.ts'
-import { Thaw } from './sync/thaw.ts'
 import { MeasuredLoad, type Load } from '../base/time/load.ts'
 import { Ticker, type SharedTicks } from '../base/time/ticker.ts'
 import { systemClock } from '../base/time/system.ts'
@@ -38,6 +43,7 @@ export interface EnginePorts {
   readonly report: Report
   /** Another process uses this node's id, so this node must stop. */
   readonly identityConflict: () => void
+  readonly warn: (line: string) => void
 }
 
 /** How far the writes of this node and of others have come. */
@@ -61,8 +67,10 @@ export class Engine {
   readonly known: KnownNodes
   readonly limits: OwnLimits
   readonly views: Views
-  readonly catchingUp: CatchingUp
-  readonly thaw: Thaw
+  readonly knowledge: NodeKnowledge
+  readonly waits: Waits
+  readonly deliveries: Deliveries
+  readonly seedSearch: SeedSearch
   readonly pubsub: PubSubPort
   readonly progress: Progress = {
     ownEntry: (ref) => this.known.replica.state(this.#options.transport.id)?.entries.get(ref),
@@ -105,6 +113,8 @@ export class Engine {
     this.#ports = ports
     const { clock, transport } = options
     const report: Report = (event, ...payload) => this.#report(event, ...payload)
+    this.waits = new Waits(clock)
+    this.seedSearch = new SeedSearch(clock, transport)
     this.known = new KnownNodes(options, report)
     const { known } = this
     this.limits = new OwnLimits(options, known, report)
@@ -115,6 +125,7 @@ export class Engine {
     this.#repairs = queue
     const announce = (ends: readonly PubSubEnd[]): void => {
       if (this.#state === 'running') this.#writeNodeEntry(ends)
+      this.seedSearch.keep(ends.some(({ role }) => role === 'receiver'))
     }
     const heard = (peer: NodeId): void => this.#detector.prober.heard(peer)
     const heardOn = (peer: NodeId, { isSocket }: Channel): void =>
@@ -142,13 +153,14 @@ export class Engine {
       ticker: this.#ticker,
       broadcaster: this.#broadcaster,
       incarnation: () => this.#self.writer.incarnation,
+      weighed: this.#changed,
+      answered: (node, sentAt) => this.deliveries.answered(node, sentAt),
     })
     this.#members = this.#detector.members
     this.#entries = new OwnerEntries(options, known, this.#members, { report, behind, described })
     this.#reconciler = new Reconciler(options, known, this.#members, this.#entries, {
       head: () => this.#broadcaster.head(),
-      isBehind: () => this.thaw.isBehind,
-      hasJoined: () => this.#syncer.firstSyncAt !== undefined,
+      knowledge: () => this.knowledge.state,
       refute: (incarnation) => this.#refute(incarnation),
     })
     this.#excerpts = new Excerpts(options, known, this.#broadcaster)
@@ -158,21 +170,24 @@ export class Engine {
       excerpts: this.#excerpts,
       load,
       heard,
-      synced: (peer, startedAt, isPeerBehind) => this.thaw.synced(peer, startedAt, isPeerBehind),
+      synced: (event) => this.knowledge.take(event),
+      changed: this.#changed,
       joined: () => this.#broadcaster.introduce(),
       isReleased: this.#detector.releases.isAgreed,
       report,
     })
-    this.catchingUp = new CatchingUp(options, {
-      known,
-      syncer: this.#syncer,
-      peerReports: this.#reconciler.peerReports,
-      flush: () => this.flush(),
+    const { peerReports } = this.#reconciler
+    this.knowledge = createKnowledge(options, {
+      ...{ known, peerReports, syncer: this.#syncer, ticker: this.#ticker },
+      isCutOff: () => this.isolated,
+      warnOfLateSync: () => ports.warn(describeLateSync(this.diagnose())),
     })
-    this.thaw = new Thaw(options, {
-      ticker: this.#ticker,
-      membership: known.membership,
-      syncer: this.#syncer,
+    this.knowledge.watch(() => this.waits.wake())
+    this.deliveries = new Deliveries(options, {
+      ...{ known, peerReports, knowledge: this.knowledge, waits: this.waits },
+      flush: () => this.flush(),
+      syncWith: (peer) => this.#syncer.syncWith(peer),
+      challengeAll: () => this.#detector.challengeAll(),
     })
     const handlers = {
       heard,
@@ -212,11 +227,14 @@ export class Engine {
     this.#ticker.start(delayMs % this.#tickMs)
     // Connections that were made during the start were ignored until now.
     for (const peer of transport.neighbours()) this.#connected(peer)
+    // A seed may start a moment after this node. The usual back-off could delay the next dial until after the warning that it is alone.
+    this.seedSearch.begin(ALONE_MS)
+    this.knowledge.take({ is: 'changed' })
   }
 
   /** Waits at most `leaveTimeoutMs` until this node and its neighbours have each other's writes. */
   exchange(): Promise<void> {
-    return waitAtMost(this.#options.clock, this.#options.leaveTimeoutMs, this.catchingUp.exchanged())
+    return waitAtMost(this.#options.clock, this.#options.leaveTimeoutMs, this.deliveries.exchanged())
   }
 
   /**
@@ -230,8 +248,9 @@ export class Engine {
     this.#repairs.close()
     this.views.close()
     this.pubsub.driver?.stop()
-    this.catchingUp.close()
-    this.thaw.close()
+    this.knowledge.take({ is: 'stopped' })
+    this.seedSearch.close()
+    this.waits.close()
     if (goodbye) {
       const leaving = Promise.all([this.#broadcaster.leave(), this.#detector.leave(this.#receiver.leaving)])
       await waitAtMost(this.#options.clock, this.#options.leaveTimeoutMs, leaving)
@@ -251,6 +270,7 @@ export class Engine {
     beforeEvents?.(refs)
     this.#entries.reportOwn(change)
     this.#broadcaster.wrote(change)
+    this.waits.wake()
     return refs
   }
 
@@ -335,6 +355,11 @@ export class Engine {
         this.#syncer.disconnected(peer)
         this.#detector.disconnected(peer, hasTimedOut)
         this.views.disconnected(peer)
+        this.#changed()
+      },
+      seedsChanged: () => {
+        this.seedSearch.resume()
+        this.#changed()
       },
       connectedAgain: (peer) => {
         if (running()) this.#detector.prober.connectedAgain(peer)
@@ -354,7 +379,15 @@ export class Engine {
     }
   }
 
+  /** Something has happened that the knowledge of this node, or a wait, may depend on. */
+  readonly #changed = (): void => {
+    if (this.#state !== 'running') return
+    this.knowledge.changed()
+    this.waits.wake()
+  }
+
   #connected(peer: NodeId): void {
+    this.#changed()
     this.#detector.connected(peer)
     this.#syncer.connected(peer)
     this.pubsub.driver?.changed()
@@ -365,13 +398,15 @@ export class Engine {
     this.#entries.receiveBeat(author, via, beat, this.#excerpts.receive(author, beat))
     this.#detector.receiveBeat(author, beat)
     if (this.known.membership.get(author) !== undefined) this.#broadcaster.heard(author, beat)
+    this.#changed()
   }
 
   #tick(now: number): void {
     const { broadcastPeriodMs } = this.#options
     this.#load.observe(this.#ticker.lateness.lastMs)
-    this.thaw.tick(now)
+    this.knowledge.tick()
     this.#members.judge(now)
+    this.#changed()
     if (this.#tickMs < broadcastPeriodMs && now < this.#periodAt - this.#tickMs / 2) return
     this.#periodAt = now + broadcastPeriodMs
     this.#writeNodeEntry()
@@ -416,6 +451,7 @@ export class Engine {
 
   #report: Report = (event, ...payload) => {
     if (this.#state === 'stopped') return
+    if (event !== 'diff') this.#changed()
     if (event === 'node_up' || event === 'node_down' || event === 'node_purged') this.pubsub.driver?.changed()
     else if (event === 'rejected') {
       const [{ code }] = payload as TrackerEvents['rejected']

@@ -24,13 +24,15 @@ import { NeighbourLists } from './failure-detection/neighbour-lists.ts'
 import { Prober, type ProbeFinding } from './failure-detection/prober.ts'
 import { SeedReleases } from './failure-detection/seed-releases.ts'
 
-export interface FailureDetectorPorts extends Pick<MembersPorts, 'report' | 'behind'> {
+export interface FailureDetectorPorts extends Pick<MembersPorts, 'report' | 'behind' | 'weighed'> {
   readonly ticker: Ticker
   readonly load: MeasuredLoad
   readonly queue: RepairQueue
   readonly broadcaster: Broadcaster
   readonly incarnation: () => number
   readonly sync: (peer: NodeId) => void
+  /** A node has answered a challenge that was sent at this time. */
+  readonly answered: (node: NodeId, sentAt: number) => void
 }
 
 /** Connects the parts of `failure-detection`, and turns what they find into evidence about the members. */
@@ -174,6 +176,10 @@ export class FailureDetector {
     else if (kind !== 'late' || challenge === undefined) this.#takeHint(author, hint)
   }
 
+  challengeAll(): void {
+    this.#challenges.sendToAll()
+  }
+
   receiveRequest(author: NodeId, challenge: number | undefined): void {
     this.#challenges.receiveRequest(author, challenge)
   }
@@ -287,7 +293,8 @@ export class FailureDetector {
     syncWith: NodeId | undefined,
   ): void {
     const askedAt = this.#challenges.sentAt(numbers)
-    if (askedAt !== undefined && this.#membership.get(node)?.lastBeat.incarnation === incarnation)
-      this.members.weigh(node, { is: 'answered', askedAt, syncWith })
+    if (askedAt === undefined || this.#membership.get(node)?.lastBeat.incarnation !== incarnation) return
+    this.#ports.answered(node, askedAt)
+    this.members.weigh(node, { is: 'answered', askedAt, syncWith })
   }
 }

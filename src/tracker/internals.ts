@@ -3,14 +3,15 @@ import type { Clock } from '../base/time/clock.ts'
 import type { SharedTicks } from '../base/time/ticker.ts'
 import type { NodeId } from '../core/frame.ts'
 import type { Progress } from './engine.ts'
+import type { Deliveries } from './knowledge/deliveries.ts'
+import type { NodeKnowledge } from './knowledge/knowledge.ts'
+import type { Waits } from './knowledge/waits.ts'
 import type { MonitoredEntries } from './monitors/monitored-entries.ts'
 import type { ResolvedTrackerOptions } from './options.ts'
 import type { AccessControl, NetworkFacts, Transport } from './ports.ts'
 import type { PubSubPort } from './pubsub-port.ts'
-import type { CatchingUp } from './sync/catching-up.ts'
-import type { Readiness } from './readiness.ts'
+import type { SeedSearch } from './sync/seed-search.ts'
 import type { StalledOwners } from './sync/stalled-owners.ts'
-import type { Thaw } from './sync/thaw.ts'
 import type { CloseHook, NodeInfo } from './types.ts'
 import type { Views } from './views/views.ts'
 
@@ -26,14 +27,13 @@ export interface TrackerInternals {
   readonly progress: Progress
   /** Asks other nodes what they believe, and answers them. */
   readonly views: Views
-  /** Waits for the first sync, and for other nodes to have the writes of this one. */
-  readonly catchingUp: CatchingUp
-  readonly readiness: Readiness
+  readonly knowledge: NodeKnowledge
+  readonly waits: Waits
+  readonly deliveries: Deliveries
+  readonly seedSearch: SeedSearch
   readonly pubsub: PubSubPort
   /** Writes a warning to the log of the node. */
   readonly warn: (line: string) => void
-  /** Whether this node is behind after a pause of its process. */
-  readonly thaw: Thaw
   /** Whether this node is behind because the writes of another one do not arrive. */
   readonly stalled: StalledOwners
   /** What each monitor tracks. */

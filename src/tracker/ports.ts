@@ -92,6 +92,8 @@ export interface TransportEvents {
    * @param hasTimedOut - the transport closed it, because the neighbour was silent. That is no sign of its death
    */
   disconnected(peer: NodeId, hasTimedOut?: boolean): void
+  /** @internal A seed or a saved peer has a new result. Without this event, the node notices that at its next tick. */
+  seedsChanged?(): void
   /** @internal A neighbour has opened a further connection. */
   connectedAgain?(peer: NodeId): void
   /**

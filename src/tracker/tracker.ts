@@ -14,7 +14,6 @@ import { warn } from './log/logger.ts'
 import type { Monitor } from './monitors/monitor.ts'
 import { resolveTrackerOptions, type ResolvedTrackerOptions, type TrackerOptions } from './options.ts'
 import type { AccessOptions } from './ports.ts'
-import { Readiness } from './readiness.ts'
 import {
   TRACKER_EVENTS,
   type CloseHook,
@@ -58,7 +57,6 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   readonly #options: ResolvedTrackerOptions
   readonly #engine: Engine
   readonly #writes: LocalWrites
-  readonly #readiness: Readiness
   readonly #events = new EventQueue()
   readonly #readers = new TopicReaders((topic) => this.#engine.known.replica.list(topic), this.#events)
   readonly #lastWork = new Set<(deadline: number) => Promise<void>>()
@@ -75,21 +73,17 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
         if (!this.closed) this.#events.push(() => this.#report(event, payload))
       },
       identityConflict: () => this.#closeAfterIdentityConflict(),
-    })
-    this.#writes = new LocalWrites(options, this.#engine, () => this.closed && !this.#isFinishing)
-    this.#readiness = new Readiness(options, {
-      catchingUp: this.#engine.catchingUp,
-      isIsolated: () => this.isolated,
-      diagnose: () => this.diagnostics(),
       warn: (line) => warn(this, line),
     })
+    this.#writes = new LocalWrites(options, this.#engine, () => this.closed && !this.#isFinishing)
     this.#internals = this.#createInternals()
   }
 
   #createInternals(): TrackerInternals {
     const { clock, broadcastPeriodMs, downPeriodMs, permdownPeriodMs, maxMetaBytes, maxKeyBytes } =
       this.#options
-    const { ticks, progress, views, catchingUp, thaw, stalled, known, pubsub } = this.#engine
+    const { ticks, progress, views, knowledge, waits, deliveries, seedSearch, stalled, known, pubsub } =
+      this.#engine
     return {
       clock,
       ticks,
@@ -97,11 +91,12 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
       transport: this.#options.transport,
       progress,
       views,
-      catchingUp,
-      readiness: this.#readiness,
+      knowledge,
+      waits,
+      deliveries,
+      seedSearch,
       pubsub,
       warn: (line) => warn(this, line),
-      thaw,
       stalled,
       monitored: this.#writes.monitored,
       closeHooks: new Set(),
@@ -120,10 +115,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   /** @internal Use `createTracker`. */
   static async create<Topics>(options: TrackerOptions): Promise<Tracker<Topics>> {
     const tracker = outsideRequests(() => new Tracker<Topics>(resolveTrackerOptions(options)))
-    await outsideRequests(async () => {
-      await tracker.#engine.start()
-      tracker.#readiness.start()
-    })
+    await outsideRequests(() => tracker.#engine.start())
     return tracker
   }
 
@@ -170,8 +162,8 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
    * for the entries, and then warns. Resolves with false if the node closes first. Never rejects. `Registry.whenReady` has the
    * same rule, and describes its details.
    */
-  whenReady(): Promise<boolean> {
-    return this.#readiness.wait()
+  async whenReady(): Promise<boolean> {
+    return (await this.#engine.knowledge.wait('ready')) !== undefined
   }
 
   /**
@@ -380,7 +372,6 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   }
 
   #report<Event extends keyof TrackerEvents>(event: Event, payload: TrackerEvents[Event]): void {
-    if (event === 'node_up') this.#readiness.nodeUp()
     this.dispatch(event, ...payload)
     if (event === 'diff') this.#readers.deliver(payload[0] as Diff)
   }
@@ -396,7 +387,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   }
 
   async #shutDown(goodbye: boolean, hooks: readonly ReturnType<CloseHook>[] = []): Promise<void> {
-    this.#readiness.close()
+    this.#engine.knowledge.take({ is: 'closing' })
     const stop = (): Promise<void> => {
       this.#isFinishing = true
       for (const { finish } of hooks) finish?.()

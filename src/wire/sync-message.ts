@@ -20,6 +20,8 @@ export interface OfferedHead extends OwnedHead {
   readonly isBehind?: boolean
   /** Only in the sender's own head: it has finished its first sync. */
   readonly hasJoined?: boolean
+  /** Only in the sender's own head: for how much longer its cluster counts as new. */
+  readonly newForMs?: number
 }
 
 /** Asks for the owner's writes after this head. 0 and 0: the sender holds nothing. */
@@ -77,14 +79,17 @@ export type OutgoingSyncMessage = HeadsMessage | WantsMessage | Chunk | DoneMess
 export function encodeSyncMessage(message: OutgoingSyncMessage): Uint8Array {
   switch (message.kind) {
     case 'heads': {
-      const heads = message.heads.map(({ owner, head, silentMs, referral, isBehind, hasJoined }) => ({
-        behind: isBehind === true,
-        joined: hasJoined === true,
-        owner,
-        head: encodeHead(head),
-        silentMs: Math.ceil(silentMs),
-        referral: referral && encodeReferral(referral),
-      }))
+      const heads = message.heads.map(
+        ({ owner, head, silentMs, referral, isBehind, hasJoined, newForMs = 0 }) => ({
+          behind: isBehind === true,
+          joined: hasJoined === true,
+          newForMs: Math.ceil(newForMs),
+          owner,
+          head: encodeHead(head),
+          silentMs: Math.ceil(silentMs),
+          referral: referral && encodeReferral(referral),
+        }),
+      )
       return encodeKind({ $case: 'heads', value: { heads, more: message.more } })
     }
     case 'wants': {
@@ -137,7 +142,7 @@ export function decodeSyncMessage(bytes: Uint8Array, limits: WireLimits, recent?
 }
 
 function decodeHeads({ heads, more }: WireHeads, limits: WireLimits): HeadsMessage {
-  const decoded = heads.map(({ owner, head, silentMs, referral, behind, joined }) => {
+  const decoded = heads.map(({ owner, head, silentMs, referral, behind, joined, newForMs }) => {
     checkWireName('owner', owner, limits.maxOwnerBytes)
     checkCount('silent_ms', silentMs, 0)
     const offered = {
@@ -146,6 +151,7 @@ function decodeHeads({ heads, more }: WireHeads, limits: WireLimits): HeadsMessa
       silentMs,
       ...(behind && { isBehind: true }),
       ...(joined && { hasJoined: true }),
+      ...(newForMs > 0 && { newForMs }),
     }
     return referral === undefined ? offered : { ...offered, referral: decodeReferral(referral) }
   })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { internalsOf } from '../../src/tracker/internals.ts'
-import { Completeness } from '../../src/presence/status/completeness.ts'
+import { isComplete as hasAll } from '../../src/tracker/knowledge/reasons.ts'
 import { SimNode } from '../../src/testing/index.ts'
 import { SETTLED_MS, withSite, type Site } from './status-site.ts'
 
@@ -103,13 +103,10 @@ test.each([
   ['down', true],
 ])('with missing writes of a node that is %s, this node counts as complete: %s', (status, isComplete) => {
   const local = {
-    progress: { isFull: () => false },
-    catchingUp: { isJoining: false },
-    thaw: { isBehind: false },
+    knowledge: { wholeMs: 0 },
     tracker: {
-      isolated: false,
       diagnostics: () => ({ alone: false, nodes: [{ status, behind: true, suspicion: null }] }),
     },
   }
-  expect(new Completeness(local as never, 0).isComplete).toBe(isComplete)
+  expect(hasAll(local as never, 0)).toBe(isComplete)
 })

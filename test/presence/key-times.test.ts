@@ -6,11 +6,11 @@ const ADA = { topic: 'room', key: 'ada', node: 'b' }
 
 /** Ada came at 10 s. Her node was last heard 5 s ago. */
 function setUp() {
-  const world = { now: 10_000, thaw: { isBehind: false } }
+  const world = { now: 10_000, isBehind: false }
   const times = new KeyTimes({
     tracker: { silenceOf: () => 5_000 },
     clock: { wallNow: () => world.now },
-    thaw: world.thaw,
+    knowledge: { has: () => !world.isBehind },
     options: { broadcastPeriodMs: 1_500 },
   } as never)
   times.came(ADA)
@@ -34,7 +34,7 @@ test('a leave that arrives after a pause counts from the last tick before it', (
   const { times, world, leave } = setUp()
   times.tick()
   world.now += 60_000
-  world.thaw.isBehind = true
+  world.isBehind = true
   times.tick()
   expect(leave()).toBe(100_000)
 })

@@ -24,7 +24,7 @@ export const withRooms = (
   simulate({ seed: 1 }, async (net) => {
     const [a, b] = (await cluster(2, { net })) as [SimNode, SimNode]
     await net.until('both have synced', 1_000, () =>
-      [a, b].every(({ tracker }) => !internalsOf(tracker).catchingUp.expectsFirstSync),
+      [a, b].every(({ tracker }) => internalsOf(tracker).knowledge.has('presence')),
     )
     await work({
       net,

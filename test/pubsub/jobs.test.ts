@@ -61,6 +61,52 @@ it.each([true, false])(
     }),
 )
 
+it.each(
+  [2_000, 20_000, 300_000].flatMap((downMs) => [0, 700, 4_000].map((afterMs) => ({ downMs, afterMs }))),
+)(
+  'jobs reach all members through a seed that has just restarted, and is a member itself: %o',
+  ({ downMs, afterMs }) =>
+    simulate({ seed: 1, realistic: true }, async (net) => {
+      const [seed, ...others] = await members(3, { net, seeds: 1, logger: false })
+      await net.settle(seed.node.close())
+      await net.run(downMs)
+      await seed.node.restart({ sameIdentity: false })
+      const again = listen(seed.node)
+      await net.run(afterMs)
+      const { logger, warnings } = keptLog()
+      const run = async (number: number) => {
+        const start = { net, name: `job${number}`, join: [seed.node.address], options: { logger } }
+        const { pubsub, node } = listen(await SimNode.start(start), { publishOnly: true })
+        await pubsub.whenReady()
+        pubsub.publish(TOPIC, number)
+        await pubsub.flush()
+        await node.close()
+      }
+      await net.settle(Promise.all([run(1), run(2)]))
+      for (const { seen } of [again, ...others]) expect(new Set(seen)).toEqual(new Set([1, 2]))
+      expect(warnings).toEqual([])
+    }),
+)
+
+it('at the first start of a cluster, two subscribers neither wait nor warn', () =>
+  simulate({ seed: 1, realistic: true }, async (net) => {
+    const { logger, warnings } = keptLog()
+    const start = async (name: string) =>
+      listen(await SimNode.start({ net, name, join: [simAddress('a')], options: { logger } }))
+    const [a, b] = [await start('a'), await start('b')]
+    publishAll(b, [1])
+    await net.settle(b.node.close(), 1_000)
+    expect([a.seen, warnings]).toEqual([[1], []])
+  }))
+
+it('a job does not wait for a lone seed that has run for 5 s', () =>
+  simulate({ seed: 1, realistic: true }, async (net) => {
+    const [seed] = await members(1, { net })
+    await net.run(5_000)
+    const { ms, lines } = await runJob(net, true)
+    expect([seed.seen, lines, ms < 1_000]).toEqual([[1], [], true])
+  }))
+
 it('a job that has reached only its restarted seed says so, and counts no loss', () =>
   simulate({ seed: 1, realistic: true }, async (net) => {
     const [seed] = await cluster(1, { net })
@@ -128,6 +174,7 @@ it.each(JOBS.flatMap((job) => ['gone', 'paused', 'alone'].map((seedIs) => ({ ...
 it.each([true, false])('a job in a cluster without members does not wait (publishOnly: %s)', (publishOnly) =>
   simulate({ seed: 1 }, async (net) => {
     await cluster(2, { net })
+    await net.run(5_000)
     const { ms, dropped, lines } = await runJob(net, publishOnly)
     expect(ms).toBeLessThan(3_000)
     expect([dropped, lines]).toEqual([1, [expect.stringContaining('1 message for which no member was up')]])

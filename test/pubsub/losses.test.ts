@@ -176,7 +176,7 @@ describe('M3: no loss is silent', () => {
       const [a, b, ...far] = await cluster(5, { net, permdownPeriodMs: 40_000 })
       const receiver = listen(b!)
       await net.settle(receiver.pubsub.whenReady())
-      vi.spyOn(internalsOf(a!.tracker).readiness, 'wait').mockReturnValue(new Promise(() => undefined))
+      vi.spyOn(internalsOf(a!.tracker).knowledge, 'wait').mockReturnValue(new Promise(() => undefined))
       publishAll(listen(a!), [1])
       await net.run(1_000)
       net.partition(b!, [a!, ...far])

@@ -158,11 +158,11 @@ describe('a newcomer with a slow link', () => {
       expect([await net.settle(result, 20_000), warned()]).toEqual([true, []])
     }))
 
-  test('does not warn of a wait that nobody asked for', () =>
+  test('warns of missing entries although nobody has asked, as on a real network', () =>
     simulate({ seed: 1 }, async (net) => {
       const { registry, warned } = await join(net, 2_000)
       await net.run(31_000)
-      expect([registry.unreadyReason, warned()]).toEqual([undefined, []])
+      expect([registry.unreadyReason, warned().length]).toEqual([undefined, 1])
     }))
 
   test('waits for 30 s at most, and then warns once', () =>

@@ -167,7 +167,7 @@ const HANDLE = {
   drainUntil: NONE,
   announced: NONE,
   whenReady: NONE,
-  whenReadyOrFirst: NONE,
+  whenServing: NONE,
 } satisfies Record<string, Calls>
 
 const TRACKER = {

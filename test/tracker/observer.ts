@@ -1,3 +1,4 @@
+import { firstKnowledge } from '../../src/core/knowledge/step.ts'
 import type { NodeId, SignedHead, Write } from '../../src/core/frame.ts'
 import type { Json } from '../../src/core/json.ts'
 import { VirtualClock } from '../../src/testing/virtual-clock.ts'
@@ -61,6 +62,7 @@ export class Observer {
       },
       changed: () => undefined,
       started: () => undefined,
+      weighed: () => undefined,
       report,
       behind,
       prober: {
@@ -81,8 +83,7 @@ export class Observer {
     this.entries = new OwnerEntries(resolved, known, this.members, { report, behind })
     this.reconciler = new Reconciler(resolved, known, this.members, this.entries, {
       head: () => new RemoteNode(id, 1).head(0).head,
-      isBehind: () => false,
-      hasJoined: () => true,
+      knowledge: () => ({ ...firstKnowledge(0), firstSyncAt: 0, newUntil: 0 }),
       refute: (incarnation) => this.refuted.push(incarnation),
     })
   }

@@ -24,6 +24,7 @@ async function waitingAmong(peers: number) {
       return Promise.resolve({ outcome: 'settled' })
     },
     resized: () => undefined,
+    seedsChanged: () => undefined,
   })
   for (let at = 0; at < peers; at++) scheduler.learn(`p${at}`)
   await clock.advance(20_000)

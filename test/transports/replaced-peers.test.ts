@@ -26,6 +26,7 @@ test.each([200, 1_000, 30_000])(
         hasNeighbours: () => neighbours.size > 0,
         seedsOf: () => [],
         resized: () => undefined,
+        seedsChanged: () => undefined,
         dialPeer(peer) {
           if (dead.has(peer.where)) return Promise.resolve({ outcome: 'failed' })
           neighbours.add(peer.where)

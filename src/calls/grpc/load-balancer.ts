@@ -109,11 +109,11 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
     // No further snapshot would wake a call that waits.
     if (source?.registry.lifecycle.allowsCalls !== true)
       return new experimental.UnavailablePicker({ details: 'The registry is closed' }).pick(args)
-    const { thaw } = source.registry.local
-    if (thaw.pauses > this.#pauses) {
+    const { knowledge } = source.registry.local
+    if (knowledge.state.pauses > this.#pauses) {
       const resume = (): void => {
         this.#pauseTimer = undefined
-        this.#pauses = thaw.pauses
+        this.#pauses = knowledge.state.pauses
         if (this.#source !== undefined) this.#update()
       }
       // In a busy process, the timer can fire before Node has read its sockets. It reads them before the first immediate, and
@@ -200,9 +200,9 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
 
   /** If a sync may bring instances that this node lacks, all waiting calls pick again after it. */
   #waitsForSync({ registry }: InstanceSource): boolean {
-    const { joining } = registry.lookups
-    if (!joining.expectsSync) return false
-    this.#stopWaiting = joining.afterSync(this.#update)
+    const { knowledge } = registry.local
+    if (knowledge.has('calls')) return false
+    this.#stopWaiting = knowledge.when('calls', this.#update)
     return true
   }
 

@@ -150,7 +150,7 @@ export class Caller {
    * although Node has not read that yet.
    */
   #renewConnections(): void {
-    const { pauses } = this.#context.registry.local.thaw
+    const { pauses } = this.#context.registry.local.knowledge.state
     const { fetch } = globalThis
     if ((this.#fetch === fetch && this.#pauses === pauses) || this.#closing !== undefined) return
     this.#pauses = pauses

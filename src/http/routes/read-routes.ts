@@ -31,7 +31,8 @@ export function readRoutes(registry: Registry): Routes {
       const options = readOptions(query, FILTER_FIELDS) as FilterOptions | undefined
       const found = registry.lookupAll(parameter, query.get('version'), options)
       const instances = zone === undefined ? found : found.filter((instance) => instance.zone === zone)
-      const degraded = registry.degraded || (instances.length === 0 && registry.lookups.joining.isJoining)
+      const degraded =
+        registry.degraded || (instances.length === 0 && !registry.local.knowledge.has('lookups'))
       return json({ service: parameter, degraded, instances })
     }),
     '/v1/lookup/:name': read(LOOKUP, ({ parameter, query }) => {

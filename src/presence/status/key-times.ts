@@ -6,7 +6,7 @@ import { NOTE_TOPICS } from '../../tracker/trust/entry-kinds.ts'
 import type { Diff } from '../../tracker/types.ts'
 import { idOf, readNote } from '../notes.ts'
 
-type Local = Pick<PresenceNode, 'tracker' | 'clock' | 'options' | 'thaw'>
+type Local = Pick<PresenceNode, 'tracker' | 'clock' | 'options' | 'knowledge'>
 
 interface Times {
   readonly cameAt: number
@@ -82,6 +82,6 @@ export class KeyTimes {
   }
 
   get #upToDateAt(): number {
-    return this.#local.thaw.isBehind ? this.#awakeAt : this.now
+    return this.#local.knowledge.has('caughtUp') ? this.now : this.#awakeAt
   }
 }

@@ -2,13 +2,13 @@ import type { Timer } from '../../base/time/clock.ts'
 import type { Entry, NodeId } from '../../core/frame.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
 import type { PresenceNode } from '../node.ts'
+import { isComplete } from '../../tracker/knowledge/reasons.ts'
 import { CLAIM_TOPICS, NOTE_TOPICS } from '../../tracker/trust/entry-kinds.ts'
 import type { CloseHook, Diff, NodeInfo } from '../../tracker/types.ts'
 import { Monitor } from '../../tracker/monitors/monitor.ts'
 import { isUserTopic } from '../arguments.ts'
 import { idOf, Notes, readNote } from '../notes.ts'
 import type { OnlineKeys } from '../online-keys.ts'
-import { Completeness } from './completeness.ts'
 import { KeyTimes } from './key-times.ts'
 import { Office, type Audience, type Roles } from './office.ts'
 import { RecentChanges, type Change, type KeyState } from './recent-changes.ts'
@@ -23,8 +23,6 @@ const SPREAD_MS = 1_000
 const MAX_REPORTS_PER_TURN = 1_000
 /** The key of a note in the topic of visits: the node of a listener closes, and its users leave with it. */
 const CLOSING = 'closing'
-/** A node that cannot join reports its own users after this time. */
-const JOIN_MS = 5_000
 /** Each tells what became of a node that was silent. */
 const OUTCOMES = ['node_up', 'node_dead', 'node_purged'] as const
 
@@ -40,7 +38,6 @@ export class StatusReporter {
   readonly #office: Office
   readonly #reminders: Notes
   readonly #times: KeyTimes
-  readonly #completeness: Completeness
   readonly #recent = new RecentChanges()
   /** Another node reports the users of a lost one after this time. A change is remembered for as long. */
   readonly #settleMs: number
@@ -78,7 +75,6 @@ export class StatusReporter {
     this.#report = report
     this.#settleMs = local.options.downPeriodMs + graceMs
     this.#times = new KeyTimes(local)
-    this.#completeness = new Completeness(local, this.#settleMs)
     this.#office = new Office(local, audience)
     this.#reminders = new Notes(local, NOTE_TOPICS.reminders, this.#settleMs)
     this.#tick = local.clock.setTimer(this.#onTick, TICK_MS)
@@ -94,8 +90,9 @@ export class StatusReporter {
     return this.#state === 'reporting'
   }
 
+  /** After a start or a gap, the other nodes and their users get a settling time to return. */
   get isAuthoritative(): boolean {
-    return this.isReporting && this.#completeness.isComplete
+    return this.isReporting && this.#runTime >= this.#settleMs && isComplete(this.#local, this.#settleMs)
   }
 
   /** A key went online or offline on this node. */
@@ -256,10 +253,8 @@ export class StatusReporter {
   }
 
   #knowsAllClaims(): boolean {
-    const { tracker } = this.#local
-    if (this.#local.catchingUp.expectsFirstSync) return false
-    // The reminder of a user can show before the node to which that user has moved.
-    if (!this.#local.readiness.hasEntries && this.#runTime < JOIN_MS) return false
+    const { tracker, knowledge } = this.#local
+    if (!knowledge.has('status')) return false
     return this.#state === 'following' || this.#runTime >= SPREAD_MS || tracker.nodes().length === 1
   }
 
@@ -277,7 +272,6 @@ export class StatusReporter {
     if (tracker.closed) return
     this.#runTime += TICK_MS
     this.#times.tick()
-    this.#completeness.tick(TICK_MS)
     this.#tick = this.#local.clock.setTimer(this.#onTick, TICK_MS)
     this.#schedule()
     if (this.#leaving !== undefined && this.#runTime > this.#leaving.at + SPREAD_MS)
@@ -334,7 +328,7 @@ export class StatusReporter {
   }
 
   readonly #onNodeClosing: CloseHook = () => {
-    const { tracker, progress, catchingUp } = this.#local
+    const { tracker, progress, deliveries } = this.#local
     const { id } = tracker
     this.#isNodeClosing = true
     try {
@@ -346,7 +340,7 @@ export class StatusReporter {
     // A user who has just left may have returned, with a write that is still on its way.
     const exchanges = this.#office.hasOthers() || this.#keys.held().some(({ node }) => node !== id)
     const head = progress.headOf(id)
-    const isReached = (node: NodeId): boolean => catchingUp.hasReached(node, head)
+    const isReached = (node: NodeId): boolean => deliveries.hasReached(node, head)
     return { exchanges, finish: () => this.#end(this.#office.hasOthers(isReached)) }
   }
 

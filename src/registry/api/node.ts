@@ -9,9 +9,10 @@ export type RegistryNode = Pick<
   | 'options'
   | 'transport'
   | 'views'
-  | 'catchingUp'
-  | 'readiness'
-  | 'thaw'
+  | 'knowledge'
+  | 'waits'
+  | 'deliveries'
+  | 'seedSearch'
   | 'stalled'
   | 'nodeInfo'
   | 'has'
@@ -23,10 +24,8 @@ export type RegistryNode = Pick<
 
 /** @internal What a registry tells the layers above it, such as calls and `serve`, about its node. */
 export interface NodeState {
-  /** Whether the node is behind after a pause of its process. */
-  readonly thaw: Pick<LocalNode['thaw'], 'isBehind' | 'pauses' | 'whenOver'>
-  /** How far the node has come in joining its cluster. */
-  readonly catchingUp: Pick<LocalNode['catchingUp'], 'seedSearch' | 'seemsFirst'>
+  readonly knowledge: Pick<LocalNode['knowledge'], 'state' | 'has' | 'when' | 'setFirstNodeRule'>
+  readonly seedSearch: Pick<LocalNode['seedSearch'], 'begin'>
   readonly options: Pick<LocalNode['options'], 'maxMetaBytes'>
   readonly transport: Pick<
     LocalNode['transport'],

@@ -2,12 +2,14 @@ import type { NodeId } from '../../core/frame.ts'
 import type { Monitor } from '../../tracker/monitors/monitor.ts'
 import type { RegistryNode } from '../api/node.ts'
 import { isShifted } from '../balance/lever-shares.ts'
+import type { RegistryLog } from '../observers/registry-log.ts'
 import { ROSTER_TOPIC } from '../state/claims.ts'
 import { KeyMap, type KeyMapParts } from './key-map.ts'
 import { stampOf, type OwnLever, type Roster } from './rosters.ts'
 
 export interface AgreementParts
-  extends KeyMapParts, Pick<RegistryNode, 'tracker' | 'clock' | 'catchingUp' | 'nodeInfo' | 'options'> {
+  extends KeyMapParts, Pick<RegistryNode, 'tracker' | 'clock' | 'deliveries' | 'nodeInfo' | 'options'> {
+  readonly log: Pick<RegistryLog, 'keysAssumed'>
   /** Sends the writes of this node when this turn of the event loop ends. */
   readonly flushSoon: () => void
 }
@@ -43,7 +45,8 @@ const ANSWER_MS = 200
  * of this node, all its earlier claims are known here, and it has left the keys of this node alone since then. Any other ready node
  * is a rival, unless it takes no keys. A key waits:
  *
- * 1. until this node is sure that it knows all instances: a node that is sure has listed it, or it has synced with its neighbours
+ * 1. until this node is sure that it knows all instances: a node that is sure has listed it, or it has heard from all nodes.
+ *    Once it has been sure, an exchange with its neighbours is enough
  * 2. while a roster that lists this node has a stamp that is unknown here
  * 3. while a rival could have taken it, because no instance in the roster of that rival comes before it for this key
  * 4. until half of the nodes agree. This node may be cut off, and the others may have changed too. After half of the down period,
@@ -65,6 +68,9 @@ export class Agreement {
   #spellBeganAt = 0
   #spellWallMs = 0
   #isSure = false
+  #wasSure = false
+  /** The one question to all nodes. */
+  #asked: Promise<void> | undefined
   /** Whether half of the nodes that take keys have agreed at some time in this spell. */
   #hasHalf = false
   #published: Roster | undefined
@@ -125,6 +131,7 @@ export class Agreement {
     }
     this.sureNodes = sureNodes
     this.#isSure ||= sureNodes.length > 0
+    this.#wasSure ||= this.#isSure
     this.#hasHalf ||= agreeing >= rivals.length
 
     const lists = [...sets.values()]
@@ -183,11 +190,23 @@ export class Agreement {
     this.#spellWallMs = this.#parts.clock.wallNow()
     this.#isSure = this.#hasHalf = false
     if (terms === undefined) return
-    void this.#parts.catchingUp.exchanged().then(() => {
+    const isFirst = this.#asked === undefined
+    this.#asked ??= this.#askAll()
+    void Promise.all([this.#asked, isFirst || this.#parts.deliveries.exchanged()]).then(() => {
       if (spell !== this.#spell) return
       this.#isSure = true
       this.#onSynced()
     })
+  }
+
+  async #askAll(): Promise<void> {
+    const { deliveries, nodeInfo, log } = this.#parts
+    const silent = await deliveries.heardFromAll(() => !this.#wasSure && !this.#monitor.closed)
+    if (silent.length > 0)
+      log.keysAssumed(
+        this.#name,
+        silent.map((node) => nodeInfo(node)?.name || node),
+      )
   }
 
   /** Other nodes wait for it, so it is sent at once. */

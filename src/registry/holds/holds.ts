@@ -59,11 +59,11 @@ export class Holds implements Observer {
 
   /** Call it after the line has begun to listen, so that `authorize` has judged each instance first. */
   start(): void {
-    const { tracker, majority, thaw, afterEvents } = this.#parts
+    const { tracker, majority, knowledge, afterEvents } = this.#parts
     const reviewAll = (): void => this.#services.forEach((service) => service.review(true))
     tracker.on('diff', this.#receive)
     majority.onChange = reviewAll
-    thaw.onLongPause = () => afterEvents(reviewAll)
+    knowledge.watch(() => afterEvents(() => this.#services.forEach((service) => service.followKnowledge())))
   }
 
   /** See `registry.hold`. */
@@ -179,14 +179,14 @@ export class Holds implements Observer {
    * its claims evict a holder only after another sync.
    */
   #meet(joins: readonly Entry<Json>[]): void {
-    const { catchingUp, afterEvents } = this.#parts
+    const { deliveries, afterEvents } = this.#parts
     const contested: Entry<Json>[] = []
     for (const entry of joins)
       if (this.#serviceOf(entry)?.reviewKey(entry.key) === 'held') contested.push(entry)
     if (contested.length === 0) return
     const settle = (): void => contested.forEach((entry) => this.#serviceOf(entry)?.yieldIfYounger(entry.key))
     if (joins.some(({ topic }) => topic === NODE_TOPIC))
-      void catchingUp.exchanged().then(() => afterEvents(settle))
+      void deliveries.exchanged().then(() => afterEvents(settle))
     else settle()
   }
 

@@ -16,7 +16,7 @@ import { Requests, type Request, type Verdict } from './requests.ts'
 import { Standing, type StandingParts } from './standing.ts'
 
 export interface ServiceHoldsParts extends StandingParts, Pick<RegistryNode, 'afterEvents'> {
-  readonly log: Pick<RegistryLog, 'holdWaits' | 'keysGivenUp'>
+  readonly log: Pick<RegistryLog, 'holdWaits' | 'keysGivenUp' | 'keysAssumed'>
 }
 
 const IN_LINE: Verdict = { is: 'in line' }
@@ -65,6 +65,10 @@ export class ServiceHolds implements Participant {
 
   get hasOpen(): boolean {
     return this.#holds.size > 0
+  }
+
+  followKnowledge(): void {
+    if (this.#standing.followsKnowledge) this.review(true)
   }
 
   /** Call it in the event queue of the tracker. See `Standing.review`. */

@@ -7,7 +7,6 @@ import type { Monitor } from '../../tracker/monitors/monitor.ts'
 import type { LeverMark } from '../api/levers.ts'
 import type { RegistryNode } from '../api/node.ts'
 import { readEntry, SERVICE_TOPIC, stateOf, type ServiceEntry } from '../definition/instance.ts'
-import type { Joining } from '../lookup/joining.ts'
 import type { Majority } from '../lookup/majority.ts'
 import type { Authorizer } from '../stages/authorizer.ts'
 import { ROSTER_TOPIC } from '../state/claims.ts'
@@ -15,8 +14,7 @@ import { Agreement, type AgreementParts, type Instances } from './agreement.ts'
 import { KeyMap } from './key-map.ts'
 import { canHold, marksIn, ownLeversOf, readRosters, termsOf, type Roster } from './rosters.ts'
 
-export interface StandingParts extends AgreementParts, Pick<RegistryNode, 'thaw' | 'progress'> {
-  readonly joining: Joining
+export interface StandingParts extends AgreementParts, Pick<RegistryNode, 'knowledge' | 'progress'> {
   readonly majority: Majority
   /** The refs of the instances of this node that are within their `observeMs`. */
   readonly observedOf: (service: string) => readonly number[]
@@ -37,7 +35,7 @@ export interface StandingParts extends AgreementParts, Pick<RegistryNode, 'thaw'
  */
 export type Obstacle = 'paused' | 'behind' | 'minority' | 'partial'
 
-/** No event tells that an obstacle has gone, or that there is room for a write again. So they are checked this often, ms. */
+/** Only the end of the obstacle `behind` has an event. The others, and the room for a write, are checked this often, ms. */
 const POLL_MS = 100
 
 /** Where this node stands among the nodes of one service: which keys are its own, and whether it may take them. */
@@ -72,7 +70,7 @@ export class Standing {
     this.#name = name
     this.#onDue = onDue
     this.agreement = new Agreement(parts, name, monitor, onDue)
-    this.#longPauses = parts.thaw.longPauses
+    this.#longPauses = parts.knowledge.state.longPauses
     this.#instances = this.#read(new Map())
   }
 
@@ -86,10 +84,10 @@ export class Standing {
    * @param rereads - the instances may have changed, and not only the rosters
    */
   review(rereads: boolean): boolean {
-    const { tracker, clock, majority, thaw } = this.#parts
+    const { tracker, clock, majority, knowledge } = this.#parts
     // What arrives after a long pause may be old. It does not show that the others have waited for this node.
     const wasPaused = this.#wasPaused
-    this.#longPauses = thaw.longPauses
+    this.#longPauses = knowledge.state.longPauses
     this.#hadPeers = tracker.count(NODE_TOPIC) > 1
     const rosters = (this.#rosters = readRosters(tracker.getByKey(ROSTER_TOPIC, this.#name)))
     const levers = JSON.stringify(
@@ -108,7 +106,8 @@ export class Standing {
       this.failure = error
     }
     const isBlocked = this.obstacle !== undefined || this.failure !== undefined
-    this.#reviewAt(isBlocked ? now + POLL_MS : Math.min(this.#heardUntil, this.agreement.dueAt))
+    const mustPoll = this.failure !== undefined || (isBlocked && this.obstacle !== 'behind')
+    this.#reviewAt(mustPoll ? now + POLL_MS : Math.min(this.#heardUntil, this.agreement.dueAt))
     const takers = isBlocked ? [] : [tracker.id, ...this.agreement.sureNodes]
     this.#takers = new Set(takers.filter((node) => tracker.suspicionOf(node) === undefined))
 
@@ -127,10 +126,18 @@ export class Standing {
     return this.#summary !== before
   }
 
+  /** Whether a change of the node's knowledge calls for a review. */
+  get followsKnowledge(): boolean {
+    const isBehind = this.#otherObstacle() === 'behind'
+    return (
+      isBehind !== (this.obstacle === 'behind') || this.#parts.knowledge.state.longPauses !== this.#longPauses
+    )
+  }
+
   /** After a pause, the program may ask for a key before any timer has fired. */
   noticePause(): void {
-    const { thaw, clock } = this.#parts
-    const isOutdated = thaw.longPauses !== this.#longPauses || this.loss !== undefined
+    const { knowledge, clock } = this.#parts
+    const isOutdated = knowledge.state.longPauses !== this.#longPauses || this.loss !== undefined
     if (this.obstacle !== undefined || !isOutdated) return
     this.obstacle = this.#summary = 'behind'
     this.#reviewAt(Math.min(this.#dueAt, clock.now()))
@@ -160,7 +167,7 @@ export class Standing {
   }
 
   get #wasPaused(): boolean {
-    return this.#parts.thaw.longPauses !== this.#longPauses && this.#hadPeers
+    return this.#parts.knowledge.state.longPauses !== this.#longPauses && this.#hadPeers
   }
 
   #observedOf(node: NodeId): readonly number[] {
@@ -202,8 +209,8 @@ export class Standing {
   }
 
   #otherObstacle(): Obstacle | undefined {
-    const { joining, thaw, progress } = this.#parts
-    if (joining.isJoiningFor(this.#name) || thaw.isFarBehind) return 'behind'
+    const { knowledge, progress } = this.#parts
+    if (!knowledge.has('lookups', this.#name) || knowledge.state.pause?.long !== undefined) return 'behind'
     return this.#instances.nodes.values().some(progress.lacksEntriesOf) ? 'partial' : undefined
   }
 

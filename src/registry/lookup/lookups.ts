@@ -15,7 +15,6 @@ import type {
 } from '../api/lookups.ts'
 import { ServiceView } from './service-view.ts'
 import { CachedResolver, type CachedResolverOptions } from './cached-resolver.ts'
-import { Joining } from './joining.ts'
 import { newLookupCounts, type LookupCounts } from './lookup-counts.ts'
 import { Majority, type MajorityParts } from './majority.ts'
 import { MissReasons } from './miss-reasons.ts'
@@ -37,6 +36,7 @@ import type { RegistryNode } from '../api/node.ts'
 import { isAgreed } from '../balance/balancer.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'
 import { readEntry, SERVICE_TOPIC, type ServiceEntry } from '../definition/instance.ts'
+import { whyNotJoined } from '../../tracker/knowledge/reasons.ts'
 import type { Authorizer } from '../stages/authorizer.ts'
 import type { Overrides } from '../stages/line.ts'
 import { countClaims, ROSTER_TOPIC } from '../state/claims.ts'
@@ -44,8 +44,7 @@ import type { Observer, Step } from '../state/steps.ts'
 import { explainInvalid, explainRefused, explainService, withFreeze } from './explain.ts'
 import { withHeldKeys, withHolds } from './explain-holds.ts'
 
-export interface LookupsParts
-  extends MajorityParts, Pick<RegistryNode, 'thaw' | 'readiness' | 'catchingUp' | 'has'> {
+export interface LookupsParts extends MajorityParts, Pick<RegistryNode, 'knowledge' | 'views' | 'has'> {
   /** See `Snapshot.epoch`. */
   readonly epoch: string
   readonly calls: CallTracker
@@ -61,7 +60,6 @@ const RESOLVER_FIELDS = [...FILTER_FIELDS, 'ttlMs', 'requirement'] as const
 /** Answers every kind of lookup. What each method does, and its errors, are documented at the `Registry` method of the same name. */
 export class Lookups implements Observer {
   readonly counts: LookupCounts = newLookupCounts()
-  readonly joining: Joining
   readonly majority: Majority
   readonly #parts: LookupsParts
   readonly #pool: SelectorPool
@@ -71,11 +69,10 @@ export class Lookups implements Observer {
   readonly #followers = new Set<() => void>()
 
   constructor(parts: LookupsParts) {
-    const { thaw, index, clock, random, queries, calls } = parts
+    const { knowledge, index, clock, random, queries, calls } = parts
     this.#parts = parts
-    this.joining = new Joining(parts)
     this.majority = new Majority(parts)
-    const mayLack = (): boolean => thaw.isBehind || this.joining.isJoining
+    const mayLack = (): boolean => !knowledge.has('caughtUp') || !knowledge.has('lookups')
     this.#pool = new SelectorPool(index, queries, random, calls, this.counts, mayLack)
     this.#waiters = new Waiters(clock)
     this.#missReasons = new MissReasons(parts)
@@ -113,7 +110,7 @@ export class Lookups implements Observer {
       : this.#pool.lookup(service, requirement, byOwner(options))
     if (!result.ok || result.service.node !== tracker.id || tracker.closed) return false
     const { name } = result.service
-    return !this.joining.isJoiningFor(name) && this.majority.keepsKeys(name)
+    return this.#parts.knowledge.has('lookups', name) && this.majority.keepsKeys(name)
   }
 
   /** The same object for the same lookup, as a rule. */
@@ -162,7 +159,7 @@ export class Lookups implements Observer {
 
   whyMissed(service: ServiceRef, requirement?: string, options?: LookupOptions): string[] {
     const texts = this.#missReasons.of(this.#pool.queryOf(service, requirement, options))
-    const notJoined = this.#parts.readiness.whyNotJoined()
+    const notJoined = whyNotJoined(this.#parts)
     return notJoined === undefined ? texts : [`This node has not joined its cluster: ${notJoined}`, ...texts]
   }
 
@@ -227,7 +224,6 @@ export class Lookups implements Observer {
 
   rejectWaiters(reason: RollcallError): void {
     this.#waiters.rejectAll(reason)
-    this.joining.close()
   }
 }
 

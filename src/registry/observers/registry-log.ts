@@ -159,6 +159,13 @@ export class RegistryLog {
     this.#warn({ kind: 'keys_given_up', where: service, text, goesOn })
   }
 
+  keysAssumed(service: string, silent: readonly string[]): void {
+    const names = `${silent.slice(0, 5).join(', ')}${silent.length > 5 ? ` and ${silent.length - 5} more` : ''}`
+    const text = (): string =>
+      `this process takes keys of ${JSON.stringify(service)}, although some nodes have not answered within 5 s: ${names}. If one of them has just started an instance, a key can have two holders for a moment`
+    this.#warn({ kind: 'keys_assumed', where: service, text })
+  }
+
   /** @param goesOn - whether a request still waits for this cause */
   holdWaits(service: string, cause: string, what: string, goesOn: () => boolean): void {
     const text = (): string => `${what} of ${JSON.stringify(service)}: ${cause}`

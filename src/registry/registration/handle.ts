@@ -10,7 +10,6 @@ import { isGrpcServer } from './grpc-server.ts'
 import type { RegistrationParts } from './host.ts'
 import { untilProven, type WhenReadyOptions } from './observation.ts'
 import { OwnEntry } from './own-entry.ts'
-import { untilServing } from './serving.ts'
 import { SERVICE_TOPIC, stateOf } from '../definition/instance.ts'
 import { patchService } from '../definition/definition.ts'
 import { FIELD_FAULTS, stateFault } from '../definition/validation.ts'
@@ -97,17 +96,14 @@ export class RegistrationHandle implements AsyncDisposable {
     return this.#untilProven(options, () => this.#untilServing())
   }
 
-  /**
-   * @internal Like `whenReady`, but the node need not have joined while `isFirstNode` returns true. Only this wait lets an instance
-   * that began as `joining` become ready.
-   */
-  whenReadyOrFirst(options: WhenReadyOptions, isFirstNode: () => boolean): Promise<boolean> {
-    const { host } = this.#parts
+  /** @internal Like `whenReady`, but also on the first node of a cluster. Only this wait lets an instance that began as `joining` become ready. */
+  whenServing(options: WhenReadyOptions): Promise<boolean> {
+    const [{ knowledge }, { name }] = [this.#parts.host, this.#entry.definition]
     const isReady = (): boolean => {
-      if (this.#entry.isJoining && (host.readiness.hasEntries || isFirstNode())) this.#entry.endJoining()
-      return this.ready && (host.isNodeReady() || isFirstNode())
+      if (this.#entry.isJoining && knowledge.has('handler', name)) this.#entry.endJoining()
+      return this.ready && knowledge.has('serving', name)
     }
-    return this.#untilProven(options, () => untilServing(host, isReady, this.endSignal))
+    return this.#untilProven(options, () => this.#untilDelivered(isReady))
   }
 
   #untilProven(options: WhenReadyOptions, serving: () => Promise<boolean>): Promise<boolean> {
@@ -130,11 +126,21 @@ export class RegistrationHandle implements AsyncDisposable {
   }
 
   #untilServing(): Promise<boolean> {
-    const { host } = this.#parts
-    const isReady = (): boolean => this.ready && host.isNodeReady()
-    return (this.#gettingReady ??= untilServing(host, isReady, this.endSignal).finally(() => {
+    const isReady = (): boolean => this.ready && this.#parts.host.knowledge.has('ready')
+    return (this.#gettingReady ??= this.#untilDelivered(isReady).finally(() => {
       this.#gettingReady = undefined
     }))
+  }
+
+  /** Resolves with true when `isReady` holds and other nodes know it, or with false when the registration ends. */
+  async #untilDelivered(isReady: () => boolean): Promise<boolean> {
+    const { waits, deliveries } = this.#parts.host
+    const isLost = (): boolean => !this.active || !isReady()
+    while (this.active && !waits.isClosed) {
+      await waits.until(() => (isReady() ? 'proven' : undefined), Infinity, this.endSignal)
+      if (await deliveries.delivered(isLost)) return true
+    }
+    return false
   }
 
   /** @internal Aborts when the registration ends. */
@@ -151,8 +157,8 @@ export class RegistrationHandle implements AsyncDisposable {
    * It resolves soon if the node finds no other one, and after 5 s at the latest. Never rejects. So it does not prove that
    * the instance works: use `whenReady` for a supervisor.
    */
-  announced(): Promise<void> {
-    return this.#parts.host.catchingUp.announced(() => this.#entry.health?.report.reason !== 'starting')
+  async announced(): Promise<void> {
+    await this.#parts.host.deliveries.announced(() => this.#entry.health?.report.reason !== 'starting')
   }
 
   /**

@@ -12,13 +12,12 @@ import type { GrpcServer } from './grpc-server.ts'
 export interface RegistrationHost<Handle = never> {
   readonly tracker: Tracker
   readonly clock: Clock
-  readonly catchingUp: RegistryNode['catchingUp']
-  readonly readiness: Pick<RegistryNode['readiness'], 'hasEntries'>
+  readonly knowledge: RegistryNode['knowledge']
+  readonly waits: RegistryNode['waits']
+  readonly deliveries: RegistryNode['deliveries']
   readonly random: Random
   readonly maxMetaBytes: number
   readonly log: Pick<RegistryLog, 'observed'>
-  /** See `registry.whenReady`. */
-  readonly isNodeReady: () => boolean
   /** Zone of the node, for services without one. */
   readonly zone: string | undefined
   /** Current incarnation of this node. */

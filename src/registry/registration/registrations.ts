@@ -52,7 +52,7 @@ export interface ServedOptions extends Pick<RegisterOptions, 'health'> {
 
 export interface RegistrationsParts extends Pick<
   RegistryNode,
-  'tracker' | 'clock' | 'catchingUp' | 'readiness' | 'options'
+  'tracker' | 'clock' | 'knowledge' | 'waits' | 'deliveries' | 'options'
 > {
   readonly log: RegistryLog
   readonly drain: Drain
@@ -60,7 +60,6 @@ export interface RegistrationsParts extends Pick<
   readonly zone: string | undefined
   /** Current incarnation of this node. */
   readonly incarnation: () => number
-  readonly isNodeReady: () => boolean
   readonly probeFailed: RegistrationHost['probeFailed']
   readonly takeSample: RegistrationHost['takeSample']
   readonly areKeysPinned: RegistrationHost['areKeysPinned']
@@ -162,8 +161,8 @@ export class Registrations {
     }
     if (monitor !== undefined) checkMonitor(monitor)
     const definition = defineWithin(spec, this.#host.maxMetaBytes)
-    const { clock, readiness } = this.#parts
-    const isJoining = isAwaited && !readiness.hasEntries
+    const { clock, knowledge } = this.#parts
+    const isJoining = isAwaited && !knowledge.has('handler', definition.name)
     const lease = leaseMs === undefined ? undefined : Monitor.lease(leaseMs, { clock })
     try {
       const registration = new RegistrationHandle({

@@ -13,7 +13,7 @@ const LOSSES = ['node_dead', 'node_purged'] as const
  * @param closed - called when the tracker has closed
  */
 export function followTracker(
-  { tracker, thaw, stalled }: Pick<RegistryNode, 'tracker' | 'thaw' | 'stalled'>,
+  { tracker, knowledge, stalled }: Pick<RegistryNode, 'tracker' | 'knowledge' | 'stalled'>,
   line: Line,
   closed: (reason: RollcallError) => void,
 ): () => void {
@@ -36,14 +36,17 @@ export function followTracker(
     tracker[method]('error', onError)[method]('close', onClose)
   }
   each('on')
-  const behind = new Set<object>()
-  for (const cause of [thaw, stalled]) {
-    cause.onChange = (applies) => {
-      if (applies) behind.add(cause)
-      else behind.delete(cause)
-      const isBehind = behind.size > 0
-      line.enqueue(() => line.degrade('behind', isBehind))
-    }
+  let [hasStalled, wasBehind] = [false, false]
+  const review = (): void => {
+    const isBehind = hasStalled || !knowledge.has('caughtUp')
+    if (isBehind === wasBehind || tracker.closed) return
+    wasBehind = isBehind
+    line.enqueue(() => line.degrade('behind', isBehind))
+  }
+  knowledge.watch(review)
+  stalled.onChange = (hasAny) => {
+    hasStalled = hasAny
+    review()
   }
   return () => each('off')
 }

@@ -132,6 +132,7 @@ export class MemoryTransport implements Transport {
       hasNeighbours: () => this.#peers.size > 0,
       seedsOf: (peer) => this.#seedsAt(this.#endTo(peer)?.remote.address),
       dialPeer: dial,
+      seedsChanged: () => this.#events?.seedsChanged?.(),
       resized: (isLarge) => {
         if (this.#forwarders !== undefined) this.#forwarders.isLarge = isLarge
       },
@@ -264,6 +265,11 @@ export class MemoryTransport implements Transport {
       lastFailure: failures > 0 ? lastFailure : undefined,
       ...(failures > 0 && { found: 'nothing' as const }),
     }))
+  }
+
+  /** @internal */
+  dialClosedSeeds(): void {
+    this.#scheduler.retry(this.#seeds.filter(({ isSlow }) => isSlow !== true))
   }
 
   async checkAddresses(peer: NodeId): Promise<boolean | undefined> {

@@ -101,6 +101,15 @@ export class Challenges {
     queue.add({ kind: 'challenge', subject: `challenge ${node}`, delayMs: this.#collectMs(), send })
   }
 
+  /** Those that are asked for at the same moment make one message. */
+  sendToAll(): void {
+    const send = (): boolean => {
+      this.#challengeAll()
+      return true
+    }
+    this.#ports.queue.add({ kind: 'challenge', subject: 'challenge all', delayMs: 0, send })
+  }
+
   receiveRequest(author: NodeId, challenge: number | undefined): void {
     this.#ports.requested(author)
     if (challenge !== undefined) this.#answer(challenge)

@@ -1,7 +1,8 @@
+import { ALONE_MS } from '../../core/knowledge/state.ts'
 import { internalsOf } from '../internals.ts'
 import type { LocalNode } from '../local-node.ts'
 import type { Tracker } from '../tracker.ts'
-import { ALONE_MS, describeSeeds, FIRST_SYNC_ADVICE } from './join-progress.ts'
+import { describeSeeds, describeUnfinishedSync, FIRST_SYNC_ADVICE } from './join-progress.ts'
 import type { Warning } from './repeated-warnings.ts'
 
 /** Warns when a node that was told to join stays alone, after its start or after it lost the others. Returns the end. */
@@ -31,6 +32,6 @@ export function warnWhenAlone(
   }
 }
 
-/** See `Readiness.describeFirstSync`. */
+/** How far a node has come that knows no other node yet. Undefined if it is connected to none. */
 export const describeFirstSync = (tracker: Tracker): string | undefined =>
-  internalsOf(tracker).readiness.describeFirstSync()
+  describeUnfinishedSync(internalsOf(tracker).views.neighbours().length, tracker.diagnostics())

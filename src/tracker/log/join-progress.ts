@@ -1,15 +1,18 @@
+import { MAX_SYNC_MS } from '../../core/knowledge/state.ts'
 import type { SeedDiagnostics, TrackerDiagnostics } from '../diagnostics/diagnostics.ts'
 
-/** Processes that start together on a busy host need some seconds to find each other. */
-export const ALONE_MS = 10_000
 /** Enough to see the reason, and still one line. */
 const MAX_SEEDS = 3
 
 export const FIRST_SYNC_ADVICE =
   'If this goes on, check the speed and the MTU of the link, and the load of both nodes'
 
-/** How far a node has come that has `count` neighbours, but knows no other node yet. */
-export function describeUnfinishedSync(count: number, { traffic, syncFailures }: TrackerDiagnostics): string {
+/** How far a node has come that has `count` neighbours, but knows no other node yet. Undefined for 0. */
+export function describeUnfinishedSync(
+  count: number,
+  { traffic, syncFailures }: TrackerDiagnostics,
+): string | undefined {
+  if (count === 0) return undefined
   const failure = syncFailures.at(-1)
   const seen = `${traffic.sync.received.bytes} bytes received${failure === undefined ? '' : `, last failure: ${failure.message}`}`
   return `it is connected to ${count === 1 ? '1 node' : `${count} nodes`}, but no sync has finished (${seen})`
@@ -21,6 +24,9 @@ export function describeMissingEntries({ nodes }: TrackerDiagnostics): string {
     ? 'its first syncs have not finished'
     : `the entries of ${count} of ${nodes.length} nodes have not arrived`
 }
+
+export const describeLateSync = (diagnostics: TrackerDiagnostics): string =>
+  `this node stops waiting for its first sync after ${MAX_SYNC_MS / 1_000} s, so it may miss services and other entries: ${describeMissingEntries(diagnostics)}. ${FIRST_SYNC_ADVICE}`
 
 export function describeSeeds(seeds: readonly SeedDiagnostics[]): string {
   const more = seeds.length > MAX_SEEDS ? `; and ${seeds.length - MAX_SEEDS} more` : ''

@@ -6,7 +6,7 @@ import type { Tracker } from '../tracker.ts'
 import { WARNING_SHARE } from '../trust/own-limits.ts'
 import type { NodeInfo, TrackerEvents } from '../types.ts'
 import { warnWhenAlone } from './alone-warning.ts'
-import { ALONE_MS } from './join-progress.ts'
+import { ALONE_MS } from '../../core/knowledge/state.ts'
 import type { Warning } from './repeated-warnings.ts'
 
 /** What to do about an error that a peer or the network causes. */
@@ -45,11 +45,11 @@ const MAX_FAILED_PEERS = 256
 
 /** Warns of the problems that a node has with its peers and the network. Returns a function that ends this. */
 export function warnOfProblems(
-  local: Pick<LocalNode, 'tracker' | 'clock' | 'catchingUp' | 'nodeInfo'>,
+  local: Pick<LocalNode, 'tracker' | 'clock' | 'knowledge' | 'nodeInfo'>,
   warn: (warning: Warning) => void,
 ): () => void {
   const firstFailedAt = new BoundedMap<string, number>(MAX_FAILED_PEERS)
-  const { tracker, clock, catchingUp, nodeInfo } = local
+  const { tracker, clock, knowledge, nodeInfo } = local
   const silentSeeds = new BoundedMap<string, Timer>(MAX_FAILED_PEERS, (_, timer) => timer.cancel())
   const onProblem = ({ where, error }: TrackerEvents['problem'][0]): void => {
     if (isDialOfDeadNode(nodeInfo(where), error)) return
@@ -59,7 +59,7 @@ export function warnOfProblems(
         silentSeeds.delete(where)
         if (problemGoesOn(tracker, where, error.code)) warnOf(where, error)
       }
-      const isStarting = clock.now() < catchingUp.startedAt + ALONE_MS
+      const isStarting = clock.now() < knowledge.state.startedAt + ALONE_MS
       silentSeeds.get(where)?.cancel()
       silentSeeds.set(where, clock.setTimer(check, isStarting ? ALONE_MS : RESTART_MS))
       return

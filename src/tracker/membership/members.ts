@@ -35,6 +35,8 @@ export interface MembersPorts {
   readonly runTime: Surroundings['runTime']
   readonly load: Surroundings['load']
   readonly changed: (was: Member, event: Change['event']) => void
+  /** A member has taken a step, also one that no event tells of. */
+  readonly weighed: () => void
   /** This node hears of an incarnation for the first time. */
   readonly started: (incarnation: number, earlier: number | undefined) => void
 }
@@ -99,6 +101,7 @@ export class Members {
   weigh(node: NodeId, evidence: Evidence): boolean {
     const step = this.#known.membership.apply(node, evidence, this.#options.clock.now(), this.#around)
     if (step === undefined) return false
+    this.#ports.weighed()
     for (const effect of step.effects) this.#run(step.was, effect, false)
     if (evidence.is === 'dialled' || evidence.is === 'atOurAddress') this.#forgetIfReplaced(node)
     return step.member.life.is !== step.was.life.is

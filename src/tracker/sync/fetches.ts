@@ -26,10 +26,8 @@ export class Fetch {
   isNeedless = false
   /** Whether the peer sent data that was of no use. Then its bytes are no sign that a frame comes. */
   isWasteful = false
-  /** The peer was paused, and has not caught up yet. */
-  isPeerBehind = false
-  /** The peer says that it has finished its own first sync. */
-  hasPeerJoined = false
+  /** What the peer says of itself. */
+  ownHead: OfferedHead | undefined
   /** The owners that it waits for, with the heads that its peer offered. */
   readonly owners = new Map<NodeId, Head>()
   /** Later syncs for the same owners, with the bytes of both at the last comparison. */

@@ -1,4 +1,5 @@
 import { compareHeads, type Head, type NodeId, type SignedHead } from '../../core/frame.ts'
+import { MAX_WAIT_MS, type Knowledge } from '../../core/knowledge/state.ts'
 import { NO_HEAD } from '../../core/owner-state.ts'
 import type { AssembledFrame } from '../../wire/chunk-assembler.ts'
 import type { OwnedHead } from '../../wire/signed-head.ts'
@@ -14,10 +15,7 @@ import { OWNERS_PER_TURN } from './sync-session.ts'
 export interface OwnNodePorts {
   /** The signed head of this node's present state. */
   readonly head: () => SignedHead
-  /** Whether this node was paused, and has not caught up yet. */
-  readonly isBehind: () => boolean
-  /** Whether this node has finished its first sync. */
-  readonly hasJoined: () => boolean
+  readonly knowledge: () => Knowledge
   /** This node's key signed a later head than the present one. */
   readonly refute: (incarnation: number) => void
 }
@@ -92,13 +90,15 @@ export class Reconciler {
    */
   heads(): OfferedHead[] {
     const { holdings, directory } = this.#known
+    const { pause, firstSyncAt, newUntil = this.#now + MAX_WAIT_MS } = this.#self.knowledge()
     const heads: OfferedHead[] = [
       {
         owner: this.#selfId,
         head: this.#self.head(),
         silentMs: 0,
-        isBehind: this.#self.isBehind(),
-        hasJoined: this.#self.hasJoined(),
+        isBehind: pause !== undefined,
+        hasJoined: firstSyncAt !== undefined,
+        newForMs: Math.max(0, newUntil - this.#now),
       },
     ]
     for (const { owner, head, heardAt } of this.#complete()) {
@@ -158,7 +158,7 @@ export class Reconciler {
     }
   }
 
-  /** The peer has sent all its heads. They show what it holds of this node. */
+  /** All heads of the peer have been compared. They show what it holds of this node. */
   headsArrived(peer: NodeId, heads: readonly OfferedHead[]): void {
     const own = heads.find(({ owner }) => owner === this.#selfId)?.head
     this.peerReports.set(peer, { head: own, at: this.#now })

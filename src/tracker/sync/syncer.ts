@@ -1,9 +1,11 @@
 import pLimit, { type LimitFunction } from 'p-limit'
 import { isError } from '../../base/realms.ts'
 import type { NodeId } from '../../core/frame.ts'
+import type { Synced } from '../../core/knowledge/state.ts'
 import type { Membership } from '../../core/membership.ts'
 import { mayConnectToAll } from '../../core/scale.ts'
 import { RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
+import type { OfferedHead } from '../../wire/sync-message.ts'
 import type { KnownNodes } from '../membership/known-nodes.ts'
 import { periodicSyncMs, wireLimits, type ResolvedTrackerOptions } from '../options.ts'
 import type { Timer } from '../../base/time/clock.ts'
@@ -43,8 +45,10 @@ export interface SyncerParts {
   readonly load: MeasuredLoad
   /** The peer sent something, so its connection works. */
   readonly heard: (peer: NodeId) => void
-  /** A sync that began at this time has succeeded. */
-  readonly synced: (peer: NodeId, startedAt: number, isPeerBehind: boolean) => void
+  /** A sync has succeeded. */
+  readonly synced: (event: Synced) => void
+  /** A sync has compared all heads, or has ended in any way. */
+  readonly changed: () => void
   /** The first sync has told who is in the cluster. */
   readonly joined: () => void
   /** Whether both nodes have agreed to close their connection. */
@@ -56,10 +60,6 @@ export interface SyncerParts {
 export class Syncer {
   readonly counts = new SyncCounts()
   readonly stalled: StalledOwners
-  /** When the first sync had brought all that its peer offered. */
-  firstSyncAt: number | undefined
-  /** Whether a peer of that sync had finished its own first one. Otherwise it may have known as little as this node. */
-  isFirstSyncInformed = false
   /** Whether a peer has offered its heads just after a pause of its own. Its times of silence then say nothing about the owners. */
   hasMetPausedPeer = false
   readonly #options: ResolvedTrackerOptions
@@ -76,6 +76,7 @@ export class Syncer {
   readonly #isReleased: SyncerParts['isReleased']
   readonly #heard: SyncerParts['heard']
   readonly #synced: SyncerParts['synced']
+  readonly #changed: () => void
   readonly #abort = new AbortController()
   readonly #incoming: LimitFunction
   /** Number of syncs accepted from each peer, waiting ones included. */
@@ -85,7 +86,7 @@ export class Syncer {
 
   constructor(
     options: ResolvedTrackerOptions,
-    { known, reconciler, excerpts, load, heard, synced, joined, isReleased, report }: SyncerParts,
+    { known, reconciler, excerpts, load, heard, synced, changed, joined, isReleased, report }: SyncerParts,
   ) {
     this.#options = options
     this.#reconciler = reconciler
@@ -96,6 +97,7 @@ export class Syncer {
     this.#load = load
     this.#heard = heard
     this.#synced = synced
+    this.#changed = changed
     this.#joined = joined
     this.#isReleased = isReleased
     this.#incoming = pLimit(options.maxConcurrentSyncs)
@@ -262,10 +264,8 @@ export class Syncer {
     const startedAt = this.#now
     try {
       await session.run()
-      this.#synced(peer, startedAt, fetch.isPeerBehind)
       this.#fetches.release(fetch)
-      if (this.firstSyncAt === undefined) this.isFirstSyncInformed ||= fetch.hasPeerJoined
-      if (this.#fetches.isEmpty) this.firstSyncAt ??= this.#now
+      this.#synced({ is: 'synced', peer, startedAt, says: fetch.ownHead ?? {} })
       this.#loop.ended(startedAt, false)
     } catch (error) {
       if (!fetch.isNeedless) this.#failed(peer, cause, error)
@@ -275,6 +275,7 @@ export class Syncer {
     }
     timed.stop()
     this.#fetches.release(fetch)
+    this.#changed()
     if (fetch.successor !== undefined) this.#loop.hurry('gap', fetch.successor)
   }
 
@@ -285,17 +286,16 @@ export class Syncer {
     const startedAt = this.#now
     let hasOverflowed = false
     let uncompared = 0
+    let offered: readonly OfferedHead[] = []
     return {
       checkPending: () => reconciler.checkPending(),
       heads: () => reconciler.heads(),
       headsArrived: (heads) => {
         uncompared = heads.length
-        const own = heads.find(({ owner }) => owner === peer)
-        fetch.isPeerBehind = own?.isBehind === true
-        this.hasMetPausedPeer ||= fetch.isPeerBehind
-        fetch.hasPeerJoined = own?.hasJoined === true
+        offered = heads
+        fetch.ownHead = heads.find(({ owner }) => owner === peer)
+        this.hasMetPausedPeer ||= fetch.ownHead?.isBehind === true
         this.#load.observe(this.#now - startedAt, peer)
-        reconciler.headsArrived(peer, heads)
       },
       compareHeads: (heads) => {
         // The peer itself may be unknown, too. That says nothing about others.
@@ -306,6 +306,10 @@ export class Syncer {
         const claimed = this.#fetches.claim(fetch, wants, heads)
         if (claimed.length > 0) this.#hedge(fetch, this.#fetches.patienceMs(fetch))
         uncompared -= heads.length
+        if (uncompared === 0) {
+          reconciler.headsArrived(peer, offered)
+          this.#changed()
+        }
         if (uncompared === 0 && !this.#load.knowsCluster) {
           this.#load.knowsCluster = true
           this.#joined()

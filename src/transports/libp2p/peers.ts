@@ -41,6 +41,8 @@ export class Peers {
 
   readonly load = (): Load => this.#events()?.load ?? NO_LOAD
 
+  readonly #seedsChanged = (): void => this.#events()?.seedsChanged?.()
+
   constructor(origin: NodeOrigin, options: ResolvedMesh, parts: PeersParts) {
     this.#id = origin.stack.node.peerId.toString()
     this.#origin = origin
@@ -91,6 +93,7 @@ export class Peers {
         isOfOtherCluster: (peer) => this.neighbours.otherClusters(peer).length > 0,
         hasNeighbours: () => this.neighbours.list().length > 0,
         resized: (isLarge) => this.#origin.resized(isLarge),
+        seedsChanged: this.#seedsChanged,
         isNeighbour: (peer) => this.neighbours.has(peer),
         ...seedSurroundings(this.#origin),
         dialFailed: (where, failure, message) => {
@@ -154,7 +157,7 @@ export class Peers {
 
   start(): void {
     this.mesh.start()
-    void this.saved?.start()
+    void this.saved?.start().then(this.#seedsChanged)
     // A node that the caller created may be connected already.
     for (const connection of this.#origin.stack.node.getConnections()) {
       const peer = connection.remotePeer.toString()

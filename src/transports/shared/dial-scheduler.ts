@@ -68,6 +68,8 @@ export interface DialRules {
   readonly dialPeer: Target['dial']
   /** The cluster has become large or small. */
   readonly resized: (isLarge: boolean) => void
+  /** A seed or a saved peer has a new result. */
+  readonly seedsChanged: () => void
 }
 
 /** Decides whom a transport dials, and when. Each target has its own back-off. */
@@ -210,6 +212,7 @@ export class DialScheduler implements Links {
       target.failures = Math.max(1, target.failures)
       target.lastFailure = failure
     }
+    this.#rules.seedsChanged()
   }
 
   /**
@@ -230,6 +233,7 @@ export class DialScheduler implements Links {
     for (const target of wasNeighbour && !this.#rules.hasNeighbours() ? this.#targets() : [])
       if (target.kind === 'saved' || (target.kind === 'peer' && target.failures === 0)) this.#hurry(target)
     this.#schedule()
+    this.#rules.seedsChanged()
   }
 
   hurry(): void {
@@ -454,5 +458,6 @@ export class DialScheduler implements Links {
     for (const other of outcome === 'later' && target.kind === 'saved' ? this.#standing : [])
       if (other.kind === 'saved') other.nextAt = Math.max(other.nextAt, target.nextAt)
     this.#schedule()
+    if (target.kind !== 'peer' && !this.#isStopped) this.#rules.seedsChanged()
   }
 }

@@ -141,6 +141,8 @@ export interface OfferedHead {
   readonly behind: boolean;
   /** Only in the sender's own head: it has finished its first sync. So it has a reason for each owner that it does not offer. */
   readonly joined: boolean;
+  /** Only in the sender's own head: 5 s less the age of the oldest seed that it knows of, if that is positive. */
+  readonly newForMs: number;
 }
 
 /** Where the owner itself can be asked. It is not signed. */
@@ -1260,7 +1262,7 @@ export const Heads: MessageFns<Heads> = {
 };
 
 function createBaseOfferedHead(): OfferedHead {
-  return { owner: "", head: undefined, silentMs: 0, referral: undefined, behind: false, joined: false };
+  return { owner: "", head: undefined, silentMs: 0, referral: undefined, behind: false, joined: false, newForMs: 0 };
 }
 
 export const OfferedHead: MessageFns<OfferedHead> = {
@@ -1282,6 +1284,9 @@ export const OfferedHead: MessageFns<OfferedHead> = {
     }
     if (message.joined !== false) {
       writer.uint32(48).bool(message.joined);
+    }
+    if (message.newForMs !== 0) {
+      writer.uint32(56).uint32(message.newForMs);
     }
     return writer;
   },
@@ -1345,6 +1350,14 @@ export const OfferedHead: MessageFns<OfferedHead> = {
             }
 
             message.joined = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.newForMs = reader.uint32();
             continue;
           }
         }

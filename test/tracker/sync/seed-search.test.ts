@@ -6,8 +6,9 @@ function setUp() {
   const clock = new VirtualClock()
   const startedAt = clock.now()
   const dials: number[] = []
-  const transport = { dialClosedSeeds: () => dials.push(clock.now() - startedAt) }
-  return { clock, dials, search: new SeedSearch(clock, transport) }
+  const seeds = [{ found: 'nothing' }]
+  const transport = { seeds: () => seeds, dialClosedSeeds: () => dials.push(clock.now() - startedAt) }
+  return { clock, dials, seeds, search: new SeedSearch(clock, transport) }
 }
 
 test('several waits share one dial a second, until the last has ended', async () => {
@@ -46,4 +47,17 @@ test.each([true, false])('nothing is dialled after close, with an earlier wait: 
   search.begin()
   await clock.advance(10_000)
   expect(dials).toEqual(hasWait ? [0] : [])
+})
+
+test('a search that is kept has a timer only while a seed is silent', async () => {
+  const { clock, dials, seeds, search } = setUp()
+  const seed = seeds.pop()
+  search.keep(true)
+  await clock.advance(10_000)
+  seeds.push(seed)
+  search.resume()
+  await clock.advance(2_500)
+  search.keep(false)
+  await clock.advance(10_000)
+  expect(dials).toEqual([11_000, 12_000])
 })

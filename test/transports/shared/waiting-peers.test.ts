@@ -24,6 +24,7 @@ async function behindFirewall() {
     hasNeighbours: () => true,
     seedsOf: () => [],
     resized: () => {},
+    seedsChanged: () => undefined,
     dialPeer(target) {
       dialled.push(target.where)
       if (!open.has(target.where)) return Promise.resolve({ outcome: 'failed' })

@@ -7,6 +7,7 @@ export interface MeshNode extends SeedNode {
   readonly isBorrowed: boolean
   /** The cluster has become large or small, see `fullMeshNodes`. */
   resized(isLarge: boolean): void
+  readonly seedsChanged: () => void
   /** A known peer could not be dialled: it may be dead. */
   peerUnreachable(peer: NodeId): void
 }

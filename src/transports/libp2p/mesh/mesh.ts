@@ -40,6 +40,7 @@ export class Mesh {
       seedsOf: (peer) => this.seeds.seedsOf(peer),
       dialPeer: (peer) => this.#dialPeer(peer),
       resized: (isLarge) => node.resized(isLarge),
+      seedsChanged: node.seedsChanged,
     })
     this.seeds = new Seeds(node, book, options, (peer) => {
       const { failures = 0, isPurged = false } = this.scheduler.peer(peer) ?? {}

@@ -6,17 +6,6 @@ import type { SeedNode } from './seed-node.ts'
 /** Who answered at a place. It may be this node itself. The failure `self` means another process with its id. */
 export type Answer = DialResult & { readonly place: Place }
 
-/**
- * Whether nothing listens at a seed where no node has answered: an address has refused the connection, or none has failed.
- * One refusal is enough, because other addresses may fail in other ways, such as IPv6 on a host without it. A seed that was
- * slow to answer is not closed: it may be busy, and needs the back-off.
- */
-export function isClosedSeed(answers: readonly Answer[]): boolean {
-  const failures = answers.filter((answer) => !answer.ok)
-  if (failures.some(({ isSlow }) => isSlow === true)) return false
-  return failures.length === 0 || failures.some(({ isRefused }) => isRefused === true)
-}
-
 /** Dials the places of seeds, each only once at a time. */
 export class SeedDialler {
   readonly #node: SeedNode

@@ -14,7 +14,7 @@ import type { PeerBook } from '../dialling/peer-book.ts'
 import type { JoinEntry, ResolvedMesh } from '../options.ts'
 import { DnsSilence } from './dns-silence.ts'
 import { callJoinFunction, type Found } from './join-function.ts'
-import { SeedDialler, isClosedSeed, type Answer } from './seed-dialler.ts'
+import { SeedDialler, type Answer } from './seed-dialler.ts'
 import { MAJORITY, NOT_OUTVOTED, untilSeedMajority, type Reply } from './seed-majority.ts'
 import { findPlaces, hostByHost, inBatches, type Place } from './seed-places.ts'
 import { SeedVisits, type Visit } from './seed-visits.ts'
@@ -33,7 +33,7 @@ export interface Seed extends Target {
   attempts: number
   /** Whether the last attempt has ended, and no other process answered. */
   isSilent: boolean
-  /** When that attempt ended, if it found closed ports or a name without an address. */
+  /** When that attempt ended, unless a host accepted its dial. */
   closedAt: number | undefined
   /** When it last fell silent. At first, the start of this node. */
   lostAt: number
@@ -170,11 +170,12 @@ export class Seeds {
 
   /**
    * The seeds at which nothing listens, and which may be dialled again now. A function in `join` is never among them,
-   * because it may call an API with a quota. A node with neighbours leaves out those that have been silent for long.
+   * because it may call an API with a quota. While another seed answers, it leaves out those that have been silent for long.
    */
   closed(): readonly Seed[] {
     const now = performance.now()
-    const lostSince = this.#node.hasNeighbours() ? now - RESTART_MS : -Infinity
+    const isOtherOpen = this.#node.hasNeighbours() && this.all.some(({ isSilent }) => !isSilent)
+    const lostSince = isOtherOpen ? now - RESTART_MS : -Infinity
     return this.all.filter(
       ({ address, closedAt = Infinity, lostAt, isOwn, places }) =>
         'host' in address &&
@@ -296,7 +297,9 @@ export class Seeds {
     const { found, answers } = await this.#search(seed, goal)
     const hasNode = found.length > 0
     seed.isSilent = !hasNode && answers.every((answer) => answer.ok || answer.failure === 'unreachable')
-    seed.closedAt = seed.isSilent && isClosedSeed(answers) ? performance.now() : undefined
+    // A seed that was slow to answer may be busy, and needs the back-off.
+    const isSlow = answers.some((answer) => !answer.ok && answer.isSlow === true)
+    seed.closedAt = seed.isSilent && !isSlow ? performance.now() : undefined
     if (seed.isBack && seed.isSilent) seed.lostAt = performance.now()
     seed.isBack = !seed.isSilent
     const { hasFailed, failure } = this.#reportFailures(seed, answers, hasNode, whereabouts.interfaces)

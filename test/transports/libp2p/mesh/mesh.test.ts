@@ -65,6 +65,7 @@ function mesh(
     hasNeighbours: () => isMember,
     load: () => load,
     resized: (isLarge) => sizes.push(isLarge ? 'large' : 'small'),
+    seedsChanged: () => undefined,
     dialFailed: (where) => failures.push(where),
     peerUnreachable: () => undefined,
     clearProblems: () => undefined,

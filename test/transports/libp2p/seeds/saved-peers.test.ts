@@ -64,6 +64,7 @@ class FakeNode {
       load: () => NO_LOAD,
       dialPeer: () => Promise.resolve({ outcome: 'settled' }),
       resized: () => undefined,
+      seedsChanged: () => undefined,
     })
     onTestFinished(() => this.scheduler.stop())
     this.savedPeers = new SavedPeers(

@@ -73,6 +73,7 @@ export class SeedNetwork {
       dialFailed: (where, failure, message) => reports.dialFailed(where, failure, message),
       clearProblems: (where) => reports.clear(where),
       resized: () => undefined,
+      seedsChanged: () => undefined,
       peerUnreachable: () => undefined,
       seedResolved: () => undefined,
     }

@@ -305,7 +305,7 @@ describe('a seed that may be dialled again before its back-off ends', () => {
     [undefined, undefined, true],
     [undefined, NO_ROUTE, true],
     [undefined, DROPPED, true],
-    [DROPPED, NO_ROUTE, false],
+    [DROPPED, NO_ROUTE, true],
     [undefined, SLOW, false],
     [undefined, 'b', false],
   ])('a name that leads to %s and %s: %s', async (first, second, isClosed) => {
@@ -336,6 +336,13 @@ describe('a seed that may be dialled again before its back-off ends', () => {
     expect(await closed()).toEqual([])
     net.neighbours.clear()
     expect(await closed()).toEqual(['provider:7400', '10.0.0.4:7400'])
+  })
+
+  test('for as long as no other seed answers, although the node has a neighbour', async () => {
+    const net = new SeedNetwork({ join: '10.0.0.2:7400' })
+    net.neighbours.add('c')
+    await net.run(10 * MINUTE)
+    expect(await closedSeeds(net)).toHaveLength(1)
   })
 
   test.each([

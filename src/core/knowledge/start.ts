@@ -1,0 +1,70 @@
+import type { NodeId } from '../frame.ts'
+import { MAX_SYNC_MS, MAX_WAIT_MS } from './state.ts'
+import type { Effect, Knowledge, Start, Surroundings, Syncing } from './state.ts'
+
+/** Notes what the seeds and the saved peers have shown. */
+export function withLeads(known: Knowledge, around: Surroundings): Knowledge {
+  const [seeds, hasMembers] = [around.seeds(), around.members().length > 0]
+  const others = seeds.filter(({ isOwn }) => !isOwn)
+  const isOpen = around.hasUntriedPeers() || others.some(({ lastFailure }) => lastFailure === undefined)
+  const leads = isOpen ? 'open' : hasMembers || around.isDialling() ? 'failed' : 'none'
+  const hasNeighbours = around.neighbours().length > 0
+  const isSeed = seeds.some(({ isOwn, found }) => isOwn || found === 'self')
+  const isSearching = known.firstSyncAt === undefined && !hasNeighbours
+  return {
+    ...known,
+    leads,
+    hasNeighbours,
+    hasSeeds: others.length > 0,
+    isSeed,
+    isUnanswered: !hasMembers && !hasNeighbours && others.every(({ found }) => found !== undefined),
+    wereSeedsDown: known.wereSeedsDown || (isSearching && leads === 'failed'),
+    // Other nodes look for a node only if it is a seed.
+    newUntil: known.newUntil ?? (isSeed || leads === 'none' ? known.startedAt + MAX_WAIT_MS : undefined),
+  }
+}
+
+export function nextStart(known: Knowledge, around: Surroundings, effects: Effect[]): Start {
+  let { start } = known
+  if (start.is === 'searching' && around.members().some(({ status }) => status === 'up'))
+    start = { is: 'syncing', since: known.now, how: 'proven' }
+  if (start.is === 'searching' && known.leads === 'none') return { is: 'alone' }
+  if (start.is === 'alone' && around.members().length > 0) return { is: 'informed', how: 'proven' }
+  if (start.is !== 'syncing') return start
+  start = withAwaited(start, known, around)
+  const isLate = start.awaited?.size !== 0
+  if (isLate && known.now < start.since + MAX_SYNC_MS) return start
+  if (isLate) effects.push({ do: 'warn' })
+  // The count comes after the sync, because the seeds that are members by then need not be asked.
+  if (around.countsSeeds) effects.push({ do: 'countSeeds' })
+  return { is: around.countsSeeds ? 'counting' : 'informed', how: isLate ? 'timed-out' : start.how }
+}
+
+/** Nodes that come after the first syncs do not prolong the wait. */
+function withAwaited(start: Syncing, known: Knowledge, around: Surroundings): Syncing {
+  let { how } = start
+  if (start.awaited === undefined && mayLearnMore(known, around)) {
+    if (known.now < (known.firstSyncAt ?? Infinity) + MAX_WAIT_MS) return start
+    how = 'timed-out'
+  }
+  const awaited = new Map<NodeId, number>()
+  for (const { node, life, doubt } of around.members()) {
+    const until = start.awaited === undefined ? Infinity : start.awaited.get(node)
+    if (until === undefined || life.is !== 'joining' || around.exceedsLimit(node)) continue
+    if (around.lacksWritesOf(node)) awaited.set(node, until)
+    else if (known.now >= until) how = 'timed-out'
+    // A node that nobody has heard lately is probably dead. But a peer that was paused cannot know that.
+    else if (doubt.tooSilentAt === undefined || around.hasMetPausedPeer())
+      awaited.set(node, Math.min(until, known.now + MAX_WAIT_MS))
+  }
+  return { ...start, how, awaited }
+}
+
+/** The first node to answer may be a newcomer too. Then the other seeds get some seconds. */
+const mayLearnMore = (known: Knowledge, around: Surroundings): boolean =>
+  known.firstSyncAt === undefined
+    ? known.hasNeighbours
+    : !known.hasInformedPeer &&
+      (around.isFetching() ||
+        !around.neighbours().every(around.hasHeadsOf) ||
+        around.seeds().some(({ isPending }) => isPending === true))

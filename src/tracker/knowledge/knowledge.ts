@@ -1,0 +1,144 @@
+import { outsideRequests } from '../../base/context.ts'
+import type { Timer } from '../../base/time/clock.ts'
+import type { Ticker } from '../../base/time/ticker.ts'
+import { queueMicrotask } from '../../base/timers.ts'
+import { outcomeFor, type FirstNodeRule, type Need } from '../../core/knowledge/needs.ts'
+import { MIN_PAUSE_MS } from '../../core/knowledge/pause.ts'
+import type { Effect, Event, Knowledge, Outcome, Surroundings } from '../../core/knowledge/state.ts'
+import { deadlinesOf, firstKnowledge, hasStarted, step } from '../../core/knowledge/step.ts'
+import type { ResolvedTrackerOptions } from '../options.ts'
+
+export interface KnowledgePorts {
+  readonly around: Surroundings
+  readonly ticker: Ticker
+  readonly run: (effect: Effect) => void
+}
+
+/** The driver of `step`. All parts of a node ask it whether the node knows enough of its cluster. */
+export class NodeKnowledge {
+  readonly #options: ResolvedTrackerOptions
+  readonly #ports: KnowledgePorts
+  readonly #listeners = new Set<() => void>()
+  /** By service. */
+  readonly #rules = new Map<string | undefined, FirstNodeRule>()
+  #state: Knowledge
+  #preview: Knowledge | undefined
+  #isOutdated = false
+  #next: { readonly at: number; readonly timer: Timer } | undefined
+
+  constructor(options: ResolvedTrackerOptions, ports: KnowledgePorts) {
+    this.#options = options
+    this.#ports = ports
+    this.#state = firstKnowledge(options.clock.now())
+  }
+
+  /** After a pause, the program may run before any timer. So this includes the step that is about to be taken. */
+  get state(): Knowledge {
+    const { lateMs } = this.#ports.ticker
+    if (!this.#mayBePause(lateMs) && !this.#isOutdated) return this.#state
+    const now = this.#options.clock.now()
+    // A program that blocks may read it a million times.
+    if (this.#preview === undefined || now >= this.#preview.now + 1)
+      this.#preview = step(this.#state, { is: 'late', lateMs }, now, this.#ports.around).next
+    return this.#preview
+  }
+
+  /** @param service - `serve` decides for its service when this node counts as the first */
+  has(need: Need, service?: string): boolean {
+    return outcomeFor(need, this.state, this.#rules.get(service)) !== undefined
+  }
+
+  /** For how long the node has had no gap in its knowledge, without its pauses, ms. Negative while it has one, or is behind. */
+  get wholeMs(): number {
+    const [{ wholeSince, pause }, { runTime }] = [this.state, this.#ports.ticker]
+    return wholeSince === undefined || pause ? -1 : runTime(this.#options.clock.now()) - runTime(wholeSince)
+  }
+
+  /** Calls back after each change, within the step. Returns a function that ends this. */
+  watch(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    return () => void this.#listeners.delete(listener)
+  }
+
+  /** Calls back once, in a microtask, when the need is met, or with undefined when the node closes. Returns a function that cancels. */
+  when(need: Need, listener: (outcome: Outcome | undefined) => void): () => void {
+    const check = (): void => {
+      const { state } = this
+      const outcome = outcomeFor(need, state)
+      if (outcome !== undefined || state.life !== 'open')
+        queueMicrotask(() => this.#listeners.delete(check) && listener(outcome))
+    }
+    const cancel = this.watch(check)
+    check()
+    return cancel
+  }
+
+  wait(need: Need): Promise<Outcome | undefined> {
+    return new Promise((resolve) => void this.when(need, resolve))
+  }
+
+  setFirstNodeRule(service: string, rule: FirstNodeRule): void {
+    if (hasStarted(this.#state)) return
+    this.#rules.set(service, rule)
+    this.changed()
+  }
+
+  /** The surroundings may have changed. It is called for each message, so it costs little in normal operation. */
+  readonly changed = (): void => {
+    this.#preview = undefined
+    const [state, { isCutOff, isFull }] = [this.#state, this.#ports.around]
+    const isCalm = hasStarted(state) && state.pause === undefined && state.isCutOff === isCutOff()
+    if (this.#isOutdated || (isCalm && (state.wholeSince === undefined) === (state.isCutOff || isFull())))
+      return
+    this.#isOutdated = true
+    queueMicrotask(() => this.#isOutdated && this.take({ is: 'changed' }))
+  }
+
+  tick(): void {
+    const { lastMs: lateMs } = this.#ports.ticker.lateness
+    if (this.#mayBePause(lateMs)) this.take({ is: 'late', lateMs })
+  }
+
+  take(event: Event): void {
+    outsideRequests(() => {
+      const [was, now] = [this.#state, this.#options.clock.now()]
+      const { next, effects } = step(was, event, now, this.#ports.around)
+      const isDue = now >= (this.#next?.at ?? Infinity)
+      const keys = Object.keys(next) as (keyof Knowledge)[]
+      this.#state = next
+      this.#preview = undefined
+      this.#isOutdated = false
+      this.#awaitDeadline(now)
+      for (const effect of effects) this.#ports.run(effect)
+      if (isDue || keys.some((key) => key !== 'now' && next[key] !== was[key]))
+        for (const listener of [...this.#listeners]) listener()
+    })
+  }
+
+  #mayBePause(lateMs: number): boolean {
+    return lateMs >= Math.min(MIN_PAUSE_MS, this.#options.downPeriodMs / 2)
+  }
+
+  #awaitDeadline(now: number): void {
+    const { life, startedAt } = this.#state
+    if (life !== 'open' || hasStarted(this.#state)) this.#rules.clear()
+    const ofRules = this.#rules.values().map(({ aloneMs = 0 }) => startedAt + aloneMs)
+    const times = [...deadlinesOf(this.#state, this.#ports.around), ...ofRules]
+    const at = Math.min(...times.filter((time) => time > now))
+    if (at === this.#next?.at) return
+    this.#next?.timer.cancel()
+    this.#next = at === Infinity ? undefined : { at, timer: this.#timerFor(at) }
+  }
+
+  /** A timer may fire early. */
+  #timerFor(at: number): Timer {
+    const { clock } = this.#options
+    return clock.setTimer(
+      () => {
+        if (clock.now() >= at) this.take({ is: 'changed' })
+        else this.#next = { at, timer: this.#timerFor(at) }
+      },
+      Math.ceil(at - clock.now()),
+    )
+  }
+}
