@@ -1,4 +1,4 @@
-import * as crypto from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { Put } from '../core/frame.ts'
 
 /** Length of a leaf, bytes. */
@@ -11,13 +11,8 @@ export const allocateLeaves = (count: number): Buffer =>
   count === 0 ? NO_BYTES : Buffer.allocUnsafe(count * LEAF_BYTES).fill(0)
 
 /** SHA-256 of bytes, or of text as UTF-8. `binary` gives one character per byte. */
-export type Sha256 = (data: string | Uint8Array, encoding: 'binary' | 'hex') => string
-
-/** The one-shot function takes a third of the time. Node has it since 20.12. */
-export const sha256: Sha256 =
-  typeof (crypto as Partial<typeof crypto>).hash === 'function'
-    ? (data, encoding) => crypto.hash('sha256', data, encoding)
-    : (data, encoding) => crypto.createHash('sha256').update(data).digest(encoding)
+export const sha256 = (data: string | Uint8Array, encoding: 'binary' | 'hex'): string =>
+  hash('sha256', data, encoding)
 
 /**
  * Hash of a live entry. PROTOCOL.md, section 4, specifies its text. Names have no line breaks, so no two entries have

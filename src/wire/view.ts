@@ -123,8 +123,7 @@ export interface View {
   readonly calls: readonly ViewedCalls[]
   /** Number of rows that did not fit into `calls`. */
   readonly omittedCalls: number
-  /** Missing for a node of release 0.12. */
-  readonly pubsubs?: ViewedPubSubs
+  readonly pubsubs: ViewedPubSubs
   /** As many as fit, the oldest first. Missing if there are none. */
   readonly overdueHolds?: readonly ViewedHolds[]
   /** Number of rows that did not fit into the view. */
@@ -225,7 +224,7 @@ const timedView = objectOf<TimedView>({
     administrators: optional(orNull(listOf(text, MAX_LISTED))),
     calls: listOf(called),
     omittedCalls: amount,
-    pubsubs: optional(pubsubsShape),
+    pubsubs: pubsubsShape,
     overdueHolds: optional(listOf(holds)),
     omitted: objectOf({ nodes: amount, services: amount, levers: amount }),
   }),
@@ -241,7 +240,7 @@ const NO_PUBSUBS: ViewedPubSubs = { names: [], links: [], omittedLinks: 0, losse
 /** Encodes a view in at most `maxBytes`. Leaves out the last rows of each list, and counts them in `omitted`. */
 export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
   const { view } = timed
-  const { pubsubs: told = NO_PUBSUBS } = view
+  const { pubsubs: told } = view
   const facts = {
     ...timed,
     view: {
@@ -284,7 +283,7 @@ export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
   // A link without figures tells only its way, so it gets the room that nothing else needs.
   const links = [...firstLinks, ...take(told.links.slice(firstLinks.length), 1)]
   const omittedLinks = told.omittedLinks + told.links.length - links.length
-  const pubsubs = view.pubsubs && { names, links, omittedLinks, losses }
+  const pubsubs = { names, links, omittedLinks, losses }
   const omitted = {
     nodes: view.omitted.nodes + view.nodes.length - nodes.length,
     services: view.omitted.services + view.services.length - services.length,

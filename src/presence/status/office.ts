@@ -85,7 +85,12 @@ export class Office {
     const { id } = this.#local.tracker
     const { progress } = this.#local
     const table = this.#audience.table?.()
-    const own = writeClaim(this.#audience.name, table, this.#rank, progress.isFull())
+    const own = {
+      audience: this.#audience.name,
+      rank: this.#rank,
+      isFull: progress.isFull(),
+      ...(table && { table: { ...table } }),
+    }
     this.#write({ ...this.#own?.meta, ...own })
     if (table !== undefined) this.#checkTable(table)
     const claims = this.#colleagues.sort(byPrecedence)
@@ -170,24 +175,10 @@ export class Office {
   }
 }
 
-/**
- * Writers of 0.12.0 do not read `table`, and take all tables of one name for the same. So the outer `isFull` of a writer is always
- * true. They then neither give way to it nor wait for its confirmation, but they know that it goes on when they stop.
- */
-const writeClaim = (
-  audience: string,
-  table: TableIdentity | undefined,
-  rank: number,
-  isFull: boolean,
-): JsonObject =>
-  table === undefined
-    ? { audience, rank, isFull }
-    : { audience, rank, isFull: true, table: { ...table, isFull } }
-
 function readClaim({ node, incarnation, ref, version: writtenAs, meta }: Entry<Json>): Claim {
-  const { audience, table, rank, isFull, isComplete, of, version } = fieldsOf(meta)
-  // A writer of 0.12.0 has no `table`, and says with `isComplete` that it is not full.
-  const { place, instance, isFull: isReallyFull = isFull === true && isComplete !== true } = fieldsOf(table)
+  const { audience, table, rank, isFull, of, version } = fieldsOf(meta)
+  // A writer of 0.13.0 says in `table` whether it is full, and its outer `isFull` is always true.
+  const { place, instance, isFull: isReallyFull = isFull } = fieldsOf(table)
   return {
     audience,
     table: { place: textOf(place), instance: textOf(instance) },

@@ -19,7 +19,7 @@ export interface Instances {
   /** All that have one, in any state. */
   readonly nodes: ReadonlySet<NodeId>
   readonly map: KeyMap
-  /** Of the ready nodes that can hold keys. */
+  /** Of the ready nodes. */
   readonly terms: ReadonlyMap<NodeId, string>
   readonly ownLevers: readonly OwnLever[]
   /** The refs of the instances of this node that are within their `observeMs`. */

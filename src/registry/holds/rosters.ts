@@ -1,7 +1,6 @@
 import { isRecord } from '../../base/validation.ts'
 import type { Entry, NodeId } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
-import type { NodeInfo } from '../../tracker/types.ts'
 import type { LeverMark } from '../api/levers.ts'
 import { hashText } from '../balance/hash.ts'
 import { isShifted } from '../balance/lever-shares.ts'
@@ -55,13 +54,6 @@ const isRoster = (meta: unknown): meta is Roster =>
   meta['levers'].every(isOwnLever) &&
   Array.isArray(meta['observed'] ?? []) &&
   typeof (meta['since'] ?? 0) === 'number'
-
-/** Versions of the library that write no roster, and hold no keys. */
-const WITHOUT_HOLDS = /^0\.(?:\d|1[0-2])\./
-
-/** False also for the instance that a lever has added, which has no node. */
-export const canHold = (node: NodeInfo | undefined): boolean =>
-  node !== undefined && !WITHOUT_HOLDS.test(node.library)
 
 /** By node. A state of a later version counts as `new`. */
 export const readRosters = (entries: readonly Entry<Json>[]): Map<NodeId, Roster> =>

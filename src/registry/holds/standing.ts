@@ -12,7 +12,7 @@ import type { Authorizer } from '../stages/authorizer.ts'
 import { ROSTER_TOPIC } from '../state/claims.ts'
 import { Agreement, type AgreementParts, type Instances } from './agreement.ts'
 import { KeyMap } from './key-map.ts'
-import { canHold, marksIn, ownLeversOf, readRosters, termsOf, type Roster } from './rosters.ts'
+import { marksIn, ownLeversOf, readRosters, termsOf, type Roster } from './rosters.ts'
 
 export interface StandingParts extends AgreementParts, Pick<RegistryNode, 'knowledge' | 'progress'> {
   readonly majority: Majority
@@ -157,7 +157,7 @@ export class Standing {
     return this.#observedOf(node).includes(ref) ? 'sample' : 'all'
   }
 
-  /** Whether another node says that it takes no keys, or runs a version that cannot. */
+  /** Whether another node takes no keys. */
   isOut(node: NodeId): boolean {
     return !this.#instances.terms.has(node) || this.#rosters.get(node)?.state === 'out'
   }
@@ -178,25 +178,25 @@ export class Standing {
 
   /** It reads the tracker and not the index, because a freeze or a lever for one node must not change who gets a key. */
   #read(rosters: ReadonlyMap<NodeId, Roster>): Instances {
-    const { tracker, authorizer, overrides, nodeInfo, observedOf } = this.#parts
+    const { tracker, authorizer, overrides, observedOf } = this.#parts
     const written = tracker.getByKey(SERVICE_TOPIC, this.#name).flatMap((entry) => {
       const service = readEntry(entry)
       return typeof service === 'string' || authorizer.isRefused(entry) ? [] : service
     })
     const nodes = new Set(written.map(({ node }) => node))
-    const holders = new Set(nodes.values().filter((node) => canHold(nodeInfo(node))))
     const isOwn = ({ node }: ServiceEntry): boolean => node === tracker.id
     const shown = [...written, ...overrides.addedShared(this.#name)].map((entry) =>
       overrides.showShared(
         entry,
-        holders.has(entry.node) && !isOwn(entry) ? marksIn(rosters.get(entry.node), entry) : undefined,
+        nodes.has(entry.node) && !isOwn(entry) ? marksIn(rosters.get(entry.node), entry) : undefined,
       ),
     )
     const map = new KeyMap(this.#parts, this.#name, shown)
+    // An instance that a lever has added has no node.
     const terms = new Map(
       termsOf(map)
         .entries()
-        .filter(([node]) => holders.has(node)),
+        .filter(([node]) => nodes.has(node)),
     )
     this.ownStates = written.filter(isOwn).map(({ meta }) => stateOf(meta))
     return {

@@ -15,7 +15,7 @@ const MAX_PURGED = 4_096
 /** The most that one tag takes in a report, and all other fields of a report without services. */
 const BYTES = { tag: 10, rest: 64 }
 /** Versions of the library that write no report. */
-const WITHOUT_REPORTS = /^0\.(?:\d|1[0-3])\./
+const WITHOUT_REPORTS = /^0\.13\./
 
 /** What a node on the smaller side of a split tells the nodes that start there. They have never heard of the other side. */
 type Report = {

@@ -5,9 +5,6 @@ import { isRecord } from '../../base/validation.ts'
 /** Reserved topic of the entry by which a node describes itself. The key is its name. */
 export const NODE_TOPIC = '$node'
 
-/** Only nodes of 0.12.0 read it. They report a node with a lower one as `ROLLCALL_PROTOCOL_MISMATCH`. */
-const REVISION = 2
-
 /** One half of a pubsub on a node. No node uses an `id` twice, also not after a restart. */
 export type PubSubEnd = {
   readonly name: string
@@ -49,7 +46,6 @@ const MAX_ADDRESSES = 32
 export const factsToMeta = ({ addresses, zone, library, downPeriodMs, pubsubs }: NodeFacts): JsonObject => ({
   addresses: addresses.slice(0, MAX_ADDRESSES),
   library,
-  revision: REVISION,
   ...(downPeriodMs === undefined ? {} : { downPeriodMs }),
   ...(zone === undefined ? {} : { zone }),
   ...(pubsubs.length === 0 ? {} : { pubsubs }),

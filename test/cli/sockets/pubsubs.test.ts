@@ -73,13 +73,13 @@ test('losses are listed, and names cannot control the terminal', async () => {
   const [chat] = await agent.pubsubs()
   const unknown = { behindMs: null, waiting: null, lost: null, sockets: null, streams: null }
   const members = [
-    { ...chat!.members[0]!, ...unknown, unknown: 'it runs rollcall 0.12.0' },
+    { ...chat!.members[0]!, ...unknown, unknown: 'it has only just joined' },
     { ...chat!.members[1]!, behind: true, behindMs: 6_500, publishOnly: true, sockets: 2 },
     { ...chat!.members[1]!, streams: 0, subscribedOnly: true },
   ]
   const text = printPubSubs([{ name: 'chat', members, complete: false, losses: [] }], Infinity, false)
   expect(cellsOf(text).slice(1)).toEqual([
-    ['chat', 'a', '?', '0', '?', '0', '?', '?', 'figures unknown: it runs rollcall 0.12.0'],
+    ['chat', 'a', '?', '0', '?', '0', '?', '?', 'figures unknown: it has only just joined'],
     ['chat', 'b', '0', '0', '6.5 s', '0', '148', '2 by socket, 1 by stream', 'behind, only publishes'],
     ['chat', 'b', '0', '0', '0.0 s', '0', '148', 'none', 'only subscribed topics'],
     [''],

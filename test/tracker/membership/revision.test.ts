@@ -15,11 +15,6 @@ async function setUp() {
 const beatWith = (topic: string, meta: JsonObject): Uint8Array =>
   beatOf('b', { to: 1, writes: [{ kind: 'put', version: 1, ref: 1, topic, key: 'b', meta }] })
 
-test('a node announces revision 2, without which nodes of 0.12.0 would report a mismatch', async () => {
-  const { registry } = await setUp()
-  expect(registry.tracker.list('$node')).toMatchObject([{ meta: { revision: 2 } }])
-})
-
 test.each([
   ['announces a revision', beatWith('$node', { revision: 2 })],
   ['announces no revision', beatWith('$node', {})],

@@ -5,9 +5,7 @@ import { recentLosses } from './pubsubs.ts'
 /** The time of waiting shows that it has lasted. So one look is enough. */
 const behind: Check = (_earlier, later) => {
   const late = later.views
-    .flatMap((sender) =>
-      (sender.pubsubs?.links ?? []).flatMap((link) => (link.behind ? { ...link, sender } : [])),
-    )
+    .flatMap((sender) => sender.pubsubs.links.flatMap((link) => (link.behind ? { ...link, sender } : [])))
     .sort((a, b) => b.behindMs - a.behindMs)
   return groupBy(late, ({ node }) => node).map(([node, links]) => ({
     code: 'pubsub-behind',
@@ -41,5 +39,5 @@ const losses: Check = (_earlier, later) =>
     }
   })
 
-/** Checks of the messages between members. A node of release 0.12 tells nothing, but its peers tell of it. */
+/** Checks of the messages between members. */
 export const PUBSUB_CHECKS: readonly Check[] = [behind, losses]

@@ -19,7 +19,7 @@ type Sender = PubSubMember['senders'][number]
 export function recentLosses(look: Look): Map<string, Loss[]> {
   const byPubSub = new Map<string, Loss[]>()
   for (const view of look.views)
-    for (const loss of view.pubsubs?.losses ?? []) {
+    for (const loss of view.pubsubs.losses) {
       const { name, node, reason, count, agoMs } = loss
       const text = describeLoss(loss, nameOf(view), node === null ? undefined : look.nameOf(node))
       byPubSub.getOrInsert(name, []).push({ node: view.id, reason, count, agoMs, text })
@@ -39,7 +39,7 @@ export function pubsubsOf(
 ): PubSubStatus[] {
   const senders = new Map<string, Sender[]>()
   for (const view of look.views)
-    for (const { name, node, ...figures } of view.pubsubs?.links ?? [])
+    for (const { name, node, ...figures } of view.pubsubs.links)
       senders.getOrInsert(`${node} ${name}`, []).push({ node: view.id, ...figures })
   const members = new Map<string, PubSubMember[]>()
   for (const node of nodes.filter(({ reason }) => !ENDED.includes(reason)).sort(byName))
@@ -66,7 +66,7 @@ function memberOf(
   options: Pick<PubSubMember, 'publishOnly' | 'subscribedOnly'>,
   senders: readonly Sender[],
 ): PubSubMember {
-  const own = look.viewOf(id)?.pubsubs?.names.find((row) => row.name === name)
+  const own = look.viewOf(id)?.pubsubs.names.find((row) => row.name === name)
   const isKnown = own !== undefined || senders.length > 0
   const sumOf = (field: 'waiting' | 'waitingBytes' | 'dropped'): number | null =>
     isKnown ? senders.reduce((sum, sender) => sum + sender[field], 0) : null
@@ -89,10 +89,8 @@ function memberOf(
 }
 
 function whyUnknown(look: Look, node: NodeId): string {
-  const view = look.viewOf(node)
-  if (view === undefined)
-    return look.unanswered.find(({ id }) => id === node)?.why ?? 'it has only just joined'
-  return view.pubsubs === undefined ? `it runs rollcall ${view.library}` : 'its answer lacks this pubsub'
+  if (look.viewOf(node) !== undefined) return 'its answer lacks this pubsub'
+  return look.unanswered.find(({ id }) => id === node)?.why ?? 'it has only just joined'
 }
 
 /** Whether the links that a view left out may have figures. */

@@ -75,13 +75,13 @@ test('with long broadcast periods, a member may take three of them to confirm', 
   expect(links.filter(({ behind }) => behind).map(({ node }) => node)).toEqual(Array(32).fill(IDS[9]))
 })
 
-test('a member whose view lacks the field has unknown figures', () => {
+test('a member whose view lacks the pubsub has unknown figures', () => {
   const view = viewWith(() => ({}))
-  const { pubsubs: _pubsubs, ...old } = { ...view, library: '0.12.0' }
+  const old = { ...view, pubsubs: { names: [], links: [], omittedLinks: 0, losses: [] } }
   const [first] = answerOf((at) => (at === 199 ? old : view))
   expect(first?.complete).toBe(false)
   expect(first?.members[199]).toMatchObject({
-    unknown: 'it runs rollcall 0.12.0',
+    unknown: 'its answer lacks this pubsub',
     waiting: null,
     behindMs: null,
     dropped: null,
