@@ -5,7 +5,7 @@ const REGISTRY_API =
   '^src/registry/(api/.*|registry|operations/(doctor|journal)/types|definition/(address|validation))\\.ts$'
 
 /** The parts that only a sub-path of the package, or the command, loads. */
-const FACES = 'metrics|console|http|page|cli|calls|docker|presence|pubsub|service'
+const FACES = 'metrics|questions|console|http|page|cli|calls|docker|presence|pubsub|service'
 
 /** It runs when the package is built, and only its result is in the package. */
 const BUILD_STEP = '^src/http/page/built-page\\.mjs$'
@@ -110,9 +110,11 @@ module.exports = {
       ],
       'opentelemetry',
     ),
+    only('questions', [REGISTRY_API, '^src/tracker/tracker\\.ts$']),
     only('console', [
       REGISTRY_API,
-      '^src/registry/(diagnostics|forwarded-events)\\.ts$',
+      '^src/questions/',
+      '^src/registry/(diagnostics|forwarded-events|operations/doctor/surveys)\\.ts$',
       '^src/tracker/(tracker|types|log/logger)\\.ts$',
       '^src/metrics/collect\\.ts$',
       '^node_modules/(acorn|fast-string-width|prom-client)/',
@@ -144,7 +146,7 @@ module.exports = {
       '^src/node/settings/',
       REGISTRY_API,
       '^src/registry/observers/log-position\\.ts$',
-      '^src/console/',
+      '^src/(console|questions)/',
       '^src/http/(options|server)\\.ts$',
       '^src/(calls/proxy/(proxy|options|route-table)|docker/registrar|metrics/proxy)\\.ts$',
       '^src/node/(create|create-options)\\.ts$',
@@ -180,6 +182,7 @@ module.exports = {
     only('calls/grpc', [
       REGISTRY_API,
       '^src/registry/(lookup/query|balance/balancer)\\.ts$',
+      '^src/questions/parameters\\.ts$',
       '^src/http/(requests/query-string|routes/router)\\.ts$',
       '^node_modules/@grpc/grpc-js/',
     ]),
@@ -192,9 +195,10 @@ module.exports = {
       '^(node:)?(events|fs|https?|net|os|path|stream/consumers|timers/promises|util)$',
     ]),
     only('http', [
+      '^src/questions/',
       '^src/registry/balance/lever-shares\\.ts$',
       REGISTRY_API,
-      '^src/registry/(forwarded-events|lookup/query|definition/definition|registration/(drain-options|handle))\\.ts$',
+      '^src/registry/(diagnostics|forwarded-events|lookup/query|definition/definition|registration/(drain-options|handle))\\.ts$',
       '^src/tracker/(ports|types|monitors/monitor)\\.ts$',
       '^node_modules/@humanwhocodes/momoa/',
       '^(node:)?(buffer|crypto|http|net|timers/promises|util)$',

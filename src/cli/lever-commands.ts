@@ -57,18 +57,8 @@ const KINDS: Readonly<
   ],
 }
 
-/** Adds `levers`, and `lever` with one command for each kind. */
+/** Adds `lever`, with one command for each kind. */
 export function addLeverCommands(define: DefineCommand, sendQuery: SendQuery): void {
-  const list = withConsoleFlags(
-    define('levers', 'list the levers in force').option(
-      '--all',
-      'ask all nodes for their levers with the scope node too',
-    ),
-  )
-  list.action(({ all, socket }: Flags) =>
-    sendQuery({ command: 'levers', args: {}, all: all === true }, socket),
-  )
-
   const lever = define(
     'lever',
     'pull or release a lever in an incident',

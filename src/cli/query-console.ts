@@ -1,21 +1,11 @@
-import type { CommandName } from '../console/server/remote-commands.ts'
-import {
-  printHolders,
-  printLookup,
-  printExplanations,
-  printNodes,
-  printServices,
-  printSnapshot,
-} from '../console/output/views.ts'
-import type { ListedEntry, TopicCount } from '../console/subject.ts'
-import { printEntries, printTopics } from '../console/output/entries.ts'
-import { printLeverRows, printLevers, toLeverRow } from '../console/output/lever-views.ts'
-import { printPubSubs } from '../console/output/pubsubs.ts'
+import { printHolders, printLookup, printServices, printSnapshot } from '../console/output/views.ts'
+import { printLeverRows, toLeverRow } from '../console/output/lever-views.ts'
+import { PRINTERS } from '../console/output/printers.ts'
 import { printable } from '../console/output/table.ts'
-import type { Examination, PubSubStatus } from '../registry/operations/doctor/types.ts'
+import { QUESTIONS, type QuestionName } from '../questions/questions.ts'
+import type { Examination } from '../registry/operations/doctor/types.ts'
 import type { Lever } from '../registry/api/levers.ts'
-import { printHistory, printPastLookup } from '../console/output/journal.ts'
-import type { JournalRecord, PastLookup } from '../registry/operations/journal/types.ts'
+import type { PastLookup } from '../registry/operations/journal/types.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'
 import type { Explanation, LookupOptions, LookupResult } from '../registry/api/lookups.ts'
@@ -32,7 +22,7 @@ import { firstSignal } from '../base/stop/signals.ts'
 
 /** A command for a console. */
 export interface ConsoleQuery {
-  readonly command: CommandName
+  readonly command: QuestionName
   readonly args: Readonly<Record<string, unknown>>
   /** `doctor` repeats its examination. */
   readonly watch?: boolean | undefined
@@ -60,41 +50,16 @@ export async function queryConsole(call: CallNode, query: ConsoleQuery, printer:
   if (command === 'release') return await releaseLevers(call, args['ids'] as readonly string[], printer)
   if (command === 'services') return await printInstances(call, await listServices(call, args), printer)
   const values = await valuesOf(call, command, args)
-  const [first] = values
-  switch (command) {
-    case 'nodes':
-      return await printList(values as Node[], printNodes, printer)
-    case 'topics':
-      return await printList(values as TopicCount[], printTopics, printer)
-    case 'list':
-      return await printList(values as ListedEntry[], printEntries, printer)
-    case 'explain':
-      return await printList(values as Explanation[], printExplanations, printer)
-    case 'why':
-      return await printPast(first as PastLookup, printer)
-    case 'history':
-      return await printList(values as JournalRecord[], printHistory, printer)
-    case 'pubsubs': {
-      const hasPairs = args['name'] !== undefined
-      return await printList(
-        values as PubSubStatus[],
-        (list, width) => printPubSubs(list, width, hasPairs),
-        printer,
-      )
-    }
-    case 'drain':
-      return await printList(values as Instance[], printDrained, printer)
-    case 'levers':
-      if (query.all === true) return await printAllLevers(call, values as Lever[], printer)
-      await printList(values as Lever[], printLevers, printer)
-      if (!printer.json) await reportOtherLevers(call, printer)
-      return EXIT.ok
-    case 'lookup':
-      return await printResult(call, args, first as LookupResult, printer)
-    case 'metrics':
-      await (printer.json ? printer.writeJson(first) : printer.write(first as string))
-      return EXIT.ok
-  }
+  if (command === 'lookup') return await printResult(call, args, values[0] as LookupResult, printer)
+  if (query.all === true) return await printAllLevers(call, values as Lever[], printer)
+  const { route } = QUESTIONS[command]
+  const answer = typeof route === 'object' && route.list === undefined ? values[0] : values
+  const print = PRINTERS[command]
+  if (printer.json) await printer.writeJson(answer)
+  else if (print === undefined) await printer.write(answer as string)
+  else await printer.writeTable(print(answer as never, printer.width, args))
+  if (command === 'levers' && !printer.json) await reportOtherLevers(call, printer)
+  return command === 'why' && !(answer as PastLookup).known ? EXIT.failed : EXIT.ok
 }
 
 /** Asks once for each value of `--node`. */
@@ -181,15 +146,6 @@ async function printAllLevers(call: CallNode, known: readonly Lever[], printer: 
   printer.printNote(`these nodes may have further levers: ${printable(unknown.join(', '))}`)
   return EXIT.failed
 }
-
-async function printPast(past: PastLookup, printer: Printer): Promise<Exit> {
-  await (printer.json ? printer.writeJson(past) : printer.writeTable(printPastLookup(past, printer.width)))
-  return past.known ? EXIT.ok : EXIT.failed
-}
-
-/** They belong to the node that answers, which never suspects itself. */
-const printDrained = (instances: readonly Instance[], width: number): string =>
-  instances.length === 0 ? '(nothing to drain)' : printServices(instances, [], width)
 
 /** The lookup can do without them, because a proxy may pass only some routes. */
 async function holdersOf(call: CallNode, args: ConsoleQuery['args'], printer: Printer): Promise<string> {

@@ -1,16 +1,16 @@
-import type { CommandName } from '../console/server/remote-commands.ts'
+import type { QuestionName } from '../questions/questions.ts'
 import type { Instance } from '../registry/api/types.ts'
 import { UsageError } from './exit.ts'
 
 type Args = Readonly<Record<string, unknown>>
 
 /** Runs a command in a node, over its console or over HTTP, and yields each value of the result. */
-export type CallNode = (command: CommandName, args: Args, signal?: AbortSignal) => AsyncIterable<unknown>
+export type CallNode = (command: QuestionName, args: Args, signal?: AbortSignal) => AsyncIterable<unknown>
 
 /** Runs a command that ends by itself, and returns its values. */
 export const valuesOf = async <T>(
   call: CallNode,
-  command: CommandName,
+  command: QuestionName,
   args: Args,
   signal?: AbortSignal,
 ): Promise<T[]> => await allOf(call(command, args, signal))

@@ -10,19 +10,17 @@ import { readQueryString } from './requests/query-string.ts'
 import { RateLimiter } from '../base/rate-limiter.ts'
 import { HttpError, problemFromError } from './responses/problem.ts'
 import { Sender } from './sender.ts'
-import { clusterRoutes } from './routes/cluster-routes.ts'
-import { discoveryRoutes } from './routes/discovery-routes.ts'
-import { healthRoutes } from './routes/health-routes.ts'
-import { leverRoutes } from './routes/lever-routes.ts'
-import { metricsRoutes } from './routes/metrics-routes.ts'
+import { discoveryHandlers } from './routes/discovery-routes.ts'
+import { healthHandlers } from './routes/health-routes.ts'
+import { metricsHandlers } from './routes/metrics-routes.ts'
 import { LeasedRegistrations } from './routes/leased-registrations.ts'
-import { readRoutes } from './routes/read-routes.ts'
-import { registrationRoutes } from './routes/registration-routes.ts'
+import { questionHandlers } from './routes/question-routes.ts'
+import { registrationHandlers } from './routes/registration-routes.ts'
 import type { Route, Routes } from './routes/route.ts'
 import { decodeParameter, Router } from './routes/router.ts'
 import type { Match } from './routes/router.ts'
-import { openapiRoutes, pageRoutes } from './routes/static-routes.ts'
-import { streamRoutes } from './routes/stream-routes.ts'
+import { apiRoutes, pageRoutes } from './routes/routes.ts'
+import { streamHandlers } from './routes/stream-routes.ts'
 import { Streams } from './streams/streams.ts'
 
 /** Calls the next middleware. */
@@ -56,18 +54,15 @@ export class HttpApi {
     this.#sender = new Sender(options.clock)
     this.#registrations = new LeasedRegistrations(registry, options)
     this.#streams = new Streams(registry, options)
-    this.#router = new Router<Methods>({
-      ...readRoutes(registry),
-      ...clusterRoutes(registry),
-      ...discoveryRoutes(registry),
-      ...registrationRoutes(this.#registrations),
-      ...leverRoutes(registry),
-      ...streamRoutes(this.#streams),
-      ...healthRoutes(registry),
-      ...openapiRoutes(),
-      ...(options.page ? pageRoutes() : {}),
-      ...metricsRoutes(options.metrics),
+    const routes = apiRoutes({
+      ...questionHandlers(registry),
+      ...discoveryHandlers(registry),
+      ...registrationHandlers(this.#registrations),
+      ...streamHandlers(this.#streams),
+      ...healthHandlers(registry),
+      ...metricsHandlers(options.metrics),
     })
+    this.#router = new Router<Methods>({ ...routes, ...(options.page && pageRoutes()) })
     registry.tracker.once('close', this.#end)
   }
 

@@ -4,6 +4,7 @@ import { keyOfVersion, shareClass } from '../base/copies.ts'
 import { RollcallError } from '../base/errors.ts'
 import { Emitter } from '../base/emitter.ts'
 import type { Clock } from '../base/time/clock.ts'
+import { surveysOf } from './operations/doctor/surveys.ts'
 import { unreadyReasonOf, whyNotJoined, type UnreadyReason } from '../tracker/knowledge/reasons.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import type { AnyTopics, NodeInfo } from '../tracker/types.ts'
@@ -443,7 +444,7 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
    * member and what was dropped and lost. This node need not be a member. Rejects as `examine` does.
    */
   pubsubs(name?: string, options: ExamineOptions = {}): Promise<readonly PubSubStatus[]> {
-    return this.#parts.doctor.pubsubs(name, options)
+    return surveysOf(this.tracker).pubsubs(name, options)
   }
 
   /**

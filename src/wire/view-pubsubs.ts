@@ -1,5 +1,4 @@
 import type { NodeId } from '../core/frame.ts'
-import { amount, flag, listOf, objectOf, orNull, text } from './shape.ts'
 
 /** What a node says about its pubsubs. Later versions may add values to each text field. */
 export interface ViewedPubSubs {
@@ -53,31 +52,3 @@ export type ViewedLoss = ViewedPubSubs['losses'][number]
 
 /** Whether a link adds to the sums of its member. Such links come before all others. */
 export const hasFigures = ({ waiting, dropped }: ViewedLink): boolean => waiting + dropped > 0
-
-export const pubsubsShape = objectOf<ViewedPubSubs>({
-  names: listOf(objectOf({ name: text, lost: amount, sockets: amount, streams: amount })),
-  links: listOf(
-    objectOf<ViewedLink>({
-      name: text,
-      node: text,
-      waiting: amount,
-      waitingBytes: amount,
-      behindMs: amount,
-      behind: flag,
-      dropped: amount,
-      way: orNull(text),
-    }),
-  ),
-  omittedLinks: amount,
-  losses: listOf(
-    objectOf<ViewedLoss>({
-      name: text,
-      node: orNull(text),
-      side: text,
-      reason: text,
-      count: amount,
-      forMs: amount,
-      agoMs: amount,
-    }),
-  ),
-})

@@ -1,8 +1,9 @@
 import type { Head, NodeId } from '../core/frame.ts'
 import { utf8Length } from '../core/name.ts'
 import { invalid } from './check.ts'
-import { amount, flag, listOf, objectOf, optional, orNull, text } from './shape.ts'
-import { hasFigures, pubsubsShape, type ViewedPubSubs } from './view-pubsubs.ts'
+import { checkShape } from './check-shape.ts'
+import { SHAPES } from './generated/schemas.ts'
+import { hasFigures, type ViewedPubSubs } from './view-pubsubs.ts'
 
 /** The options that should be the same on all nodes of a cluster. */
 export interface ViewedOptions {
@@ -142,95 +143,10 @@ export interface TimedView {
 /** Most addresses, and most secrets, in a view. */
 export const MAX_LISTED = 8
 
-const head = objectOf<Head>({ incarnation: amount, version: amount })
-
-const options = objectOf<ViewedOptions>({
-  broadcastPeriodMs: amount,
-  downPeriodMs: amount,
-  permdownPeriodMs: amount,
-  maxEntriesPerNode: amount,
-  maxWritesPerSecond: amount,
-  maxMetaBytes: amount,
-  maxKeyBytes: amount,
-  maxFrameBytes: amount,
-  maxSyncChunkBytes: amount,
-  secrets: orNull(listOf(text, MAX_LISTED)),
-  allow: orNull(text),
-  administrators: orNull(text),
-})
-
-const node = objectOf<ViewedNode>({
-  id: text,
-  name: text,
-  status: text,
-  reason: orNull(text),
-  suspicion: orNull(text),
-  silentMs: amount,
-  head: orNull(head),
-  behindMs: amount,
-  dial: orNull(text),
-  leftOut: optional(amount),
-  unreached: optional(flag),
-})
-
-const service = objectOf<ViewedService>({
-  name: text,
-  counts: objectOf({ starting: amount, ready: amount, unready: amount, draining: amount, other: amount }),
-  revision: amount,
-  unavailableMs: orNull(amount),
-})
-
-const called = objectOf<ViewedCalls>({
-  service: text,
-  version: text,
-  calls: amount,
-  failures: amount,
-  abandoned: amount,
-  failing: flag,
-})
-
-const holds = objectOf<ViewedHolds>({
-  service: text,
-  count: amount,
-  oldest: listOf(objectOf({ key: text, reason: text, forMs: amount })),
-})
-
-const timedView = objectOf<TimedView>({
-  view: objectOf<View>({
-    name: text,
-    zone: orNull(text),
-    library: text,
-    addresses: listOf(text, MAX_LISTED),
-    options,
-    head,
-    isolated: flag,
-    frozen: flag,
-    stalledMs: amount,
-    neighbours: listOf(text),
-    nodes: listOf(node),
-    services: listOf(service),
-    levers: listOf(objectOf<ViewedLever>({ id: text, effect: text, reason: text, leftMs: amount })),
-    clusterLevers: optional(
-      listOf(
-        objectOf({
-          id: text,
-          spec: text,
-          by: objectOf({ id: text, name: text }),
-          at: amount,
-          leftMs: amount,
-        }),
-      ),
-    ),
-    administrators: optional(orNull(listOf(text, MAX_LISTED))),
-    calls: listOf(called),
-    omittedCalls: amount,
-    pubsubs: pubsubsShape,
-    overdueHolds: optional(listOf(holds)),
-    omitted: objectOf({ nodes: amount, services: amount, levers: amount }),
-  }),
-  wallMs: amount,
-  heldMs: amount,
-})
+/** `npm run generate` derives the schema with which `decodeView` checks a view. @public */
+export interface Shapes {
+  readonly TimedView: TimedView
+}
 
 /** Room for the digits of `omitted`, bytes. */
 const SPARE_BYTES = 32
@@ -319,5 +235,9 @@ export function decodeView(bytes: Uint8Array): TimedView {
   } catch (error) {
     throw invalid('the view is not JSON in UTF-8', error)
   }
-  return timedView(value, 'the view')
+  const timed = checkShape(SHAPES.TimedView, value, 'the view') as TimedView
+  const { addresses, administrators, options } = timed.view
+  for (const [name, list] of Object.entries({ addresses, administrators, secrets: options.secrets }))
+    if ((list?.length ?? 0) > MAX_LISTED) throw invalid(`${name} must have at most ${MAX_LISTED} items`)
+  return timed
 }

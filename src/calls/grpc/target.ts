@@ -2,7 +2,7 @@ import { readOptions, readQueryString } from '../../http/requests/query-string.t
 import { decodeParameter } from '../../http/routes/router.ts'
 import { argumentError } from '../../base/validation.ts'
 import { usesKey } from '../../registry/balance/balancer.ts'
-import { FILTER_FIELDS, LOOKUP_FIELDS, STALE_FIELDS } from '../../registry/lookup/query.ts'
+import { FILTERS, LOOKUP, STALE } from '../../questions/parameters.ts'
 import type { FilterOptions, LookupOptions } from '../../registry/api/lookups.ts'
 import type { WatchOptions } from '../../registry/api/watches.ts'
 
@@ -25,9 +25,13 @@ export const encodedNameOf = (path: string): string => path.split('?', 1)[0] ?? 
 /** Reads the part after `rollcall:///`. The registry checks the values. Throws `ROLLCALL_INVALID_ARGUMENT`. */
 export function readTarget(path: string): GrpcTarget {
   const name = encodedNameOf(path)
-  const query = readQueryString(path.slice(name.length + 1), ['requirement', 'keyHeader', ...LOOKUP_FIELDS])
+  const query = readQueryString(path.slice(name.length + 1), [
+    'requirement',
+    'keyHeader',
+    ...Object.keys(LOOKUP),
+  ])
   const keyHeader = query.get('keyHeader')
-  const lookup: LookupOptions | undefined = readOptions(query, LOOKUP_FIELDS)
+  const lookup: LookupOptions | undefined = readOptions(query, LOOKUP)
   if (usesKey(lookup?.balance) !== (keyHeader !== undefined || query.has('key')))
     throw argumentError(
       'The target',
@@ -38,8 +42,8 @@ export function readTarget(path: string): GrpcTarget {
     service: decodeParameter(name),
     requirement: query.get('requirement'),
     lookup,
-    filters: readOptions(query, FILTER_FIELDS),
-    watch: readOptions(query, [...FILTER_FIELDS, ...STALE_FIELDS]),
+    filters: readOptions(query, FILTERS),
+    watch: readOptions(query, { ...FILTERS, ...STALE }),
     keyHeader,
   }
 }

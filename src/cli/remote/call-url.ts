@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http'
 import { request as requestHttps } from 'node:https'
 import { createParser } from 'eventsource-parser'
 import type { EventSourceMessage } from 'eventsource-parser'
-import type { CommandName } from '../../console/server/remote-commands.ts'
+import type { QuestionName } from '../../questions/questions.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { RollcallErrorCode } from '../../base/errors.ts'
 import { isRecord } from '../../base/validation.ts'
@@ -28,7 +28,7 @@ const KEEP_ALIVE_MS = 5_000
  */
 export async function* callUrl(
   node: RemoteNode,
-  command: CommandName,
+  command: QuestionName,
   args: Args,
   signal?: AbortSignal,
 ): AsyncGenerator<unknown, undefined> {

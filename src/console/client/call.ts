@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import { watchForHang } from './hang-watch.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { RollcallErrorCode } from '../../base/errors.ts'
-import type { CommandName } from '../server/remote-commands.ts'
+import type { QuestionName } from '../../questions/questions.ts'
 import { endpoints } from '../endpoints.ts'
 import { codeOf } from '../path-errors.ts'
 import { CONSOLE_SCHEMA, encodeMessage, MessageReader } from '../message.ts'
@@ -17,7 +17,7 @@ import type { Call, ConsoleMessage, SCRIPT_COMMAND } from '../message.ts'
  */
 export async function* call(
   path: string,
-  command: CommandName | typeof SCRIPT_COMMAND,
+  command: QuestionName | typeof SCRIPT_COMMAND,
   args: Call['args'],
   signal?: AbortSignal,
 ): AsyncGenerator<unknown, undefined> {

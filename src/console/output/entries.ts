@@ -1,5 +1,5 @@
-import type { ListedEntry, TopicCount } from '../subject.ts'
-import { printTable, withPrinter, type Columns } from './table.ts'
+import type { ListedEntry, TopicCount } from '../../questions/subject.ts'
+import { printTable, type Columns } from './table.ts'
 
 const TOPIC: Columns<TopicCount> = {
   topic: ({ topic }) => topic,
@@ -17,9 +17,3 @@ export const printTopics = (topics: readonly TopicCount[], width: number): strin
 
 export const printEntries = (entries: readonly ListedEntry[], width: number): string =>
   entries.length === 0 ? '(no entries)' : printTable(entries, ENTRY, width)
-
-export const viewTopics = (topics: readonly TopicCount[], width: number): readonly TopicCount[] =>
-  withPrinter(topics, () => printTopics(topics, width))
-
-export const viewEntries = (entries: readonly ListedEntry[], width: number): readonly ListedEntry[] =>
-  withPrinter(entries, () => printEntries(entries, width))

@@ -1,5 +1,5 @@
 import type { Examination, Finding } from '../../registry/operations/doctor/types.ts'
-import { printable, withPrinter } from './table.ts'
+import { printable } from './table.ts'
 
 /** Formats the findings, the gravest first, and a last line with the result. Control characters are escaped. */
 export function printExamination({
@@ -24,7 +24,3 @@ const linesOf = ({ severity, code, summary, evidence, cause, advice, runbook }: 
   ...(runbook === undefined ? [] : [`  runbook   docs/runbooks/${runbook}.md`]),
   '',
 ]
-
-/** Returns plain data that the console shows as text. */
-export const viewExamination = (examination: Examination): Examination =>
-  withPrinter(examination, () => printExamination(examination))

@@ -1,5 +1,5 @@
 import type { JournalRecord, PastLookup } from '../../registry/operations/journal/types.ts'
-import { printable, printTable, withPrinter } from './table.ts'
+import { printable, printTable } from './table.ts'
 import type { Columns } from './table.ts'
 import { printExplanations } from './views.ts'
 
@@ -26,11 +26,3 @@ export function printPastLookup(past: PastLookup, width: number): string {
     ...(omitted === 0 ? [] : [`Later changes that are not shown: ${omitted}.`]),
   ].join('\n\n')
 }
-
-/** Returns plain data that the console shows as a table. */
-export const viewHistory = (records: readonly JournalRecord[]): readonly JournalRecord[] =>
-  withPrinter(records, () => printHistory(records))
-
-/** Returns plain data that the console shows as `printPastLookup` does. */
-export const viewPastLookup = (past: PastLookup, width: number): PastLookup =>
-  withPrinter(past, () => printPastLookup(past, width))

@@ -1,7 +1,7 @@
 import type { ViewedLever } from '../../registry/operations/doctor/types.ts'
 import { describeLever, viewOfLever } from '../../registry/api/describe-lever.ts'
 import type { Lever } from '../../registry/api/levers.ts'
-import { printable, printTable, withPrinter, type Columns } from './table.ts'
+import { printable, printTable, type Columns } from './table.ts'
 
 /** A lever as a table shows it. Of a lever that acts only on another node, no more is known. */
 export type LeverRow = ViewedLever & Pick<Lever, 'scope' | 'by'>
@@ -27,14 +27,6 @@ export const printLeverRows = (rows: readonly LeverRow[], width: number): string
 /** Formats levers as a table. */
 export const printLevers = (levers: readonly Lever[], width: number): string =>
   printLeverRows(levers.map(toLeverRow), width)
-
-/** Returns plain data that the console shows as a table. */
-export const viewLevers = (levers: readonly Lever[], width: number): readonly Lever[] =>
-  withPrinter(levers, () => printLevers(levers, width))
-
-/** Returns plain data that the console shows as a table with one row. */
-export const viewLever = (lever: Lever, width: number): Lever =>
-  withPrinter(lever, () => printLevers([lever], width))
 
 /** The warning for a lever that acts on nothing. It stays in force for instances that appear later. */
 export const printIdle = (lever: Lever): string =>

@@ -1,6 +1,6 @@
 import type { PubSubMember, PubSubStatus } from '../../registry/operations/doctor/types.ts'
 import { noteOn, PARTIAL_SUMS, waysOf } from '../../registry/api/describe-member.ts'
-import { printable, printTable, withPrinter, type Columns } from './table.ts'
+import { printable, printTable, type Columns } from './table.ts'
 
 type Figures = Pick<PubSubMember, 'waiting' | 'waitingBytes' | 'behindMs' | 'dropped'>
 
@@ -48,10 +48,3 @@ export function printPubSubs(pubsubs: readonly PubSubStatus[], width: number, ha
     ...(pubsubs.every(({ complete }) => complete) ? [] : [PARTIAL_SUMS]),
   ].join('\n\n')
 }
-
-/** Returns plain data that the console shows as `printPubSubs` does. */
-export const viewPubSubs = (
-  pubsubs: readonly PubSubStatus[],
-  width: number,
-  hasPairs: boolean,
-): readonly PubSubStatus[] => withPrinter(pubsubs, () => printPubSubs(pubsubs, width, hasPairs))

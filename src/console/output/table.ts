@@ -87,7 +87,7 @@ export const printable = (text: string): string =>
   )
 
 /** Returns a copy of a list or object that `util.inspect`, and so the console, shows as the result of `print`. */
-export function withPrinter<T extends object>(value: T, print: () => string): T {
+export function withPrinter<T extends object>(value: T, print: (value: T) => string): T {
   const copy = (Array.isArray(value) ? [...(value as readonly unknown[])] : { ...value }) as T
-  return Object.defineProperty(copy, inspect.custom, { value: print })
+  return Object.defineProperty(copy, inspect.custom, { value: () => print(value) })
 }

@@ -2,9 +2,8 @@ import type { Registry } from '../../registry/registry.ts'
 import type { Instance } from '../../registry/api/types.ts'
 import type { Explanation, LookupResult } from '../../registry/api/lookups.ts'
 import type { Snapshot } from '../../registry/api/watches.ts'
-import { printable, printTable, withPrinter } from './table.ts'
+import { printable, printTable } from './table.ts'
 import type { Columns } from './table.ts'
-import { inspect } from 'node:util'
 
 type Node = ReturnType<Registry['nodes']>[number]
 
@@ -61,30 +60,6 @@ export const printHolders = (list: readonly Explanation[]): string =>
 export const printLookup = (result: LookupResult, nodes: readonly Node[], width: number): string =>
   (result.ok ? printServices([result.service], nodes, width) : `(${result.error})`) +
   printFlags(result.ok && result.stale, result.degraded)
-
-// The functions below return plain data that the console shows as a table.
-
-export const viewServices = (
-  instances: readonly Instance[],
-  nodes: readonly Node[],
-  width: number,
-): readonly Instance[] => withPrinter(instances, () => printServices(instances, nodes, width))
-
-export const viewNodes = (nodes: readonly Node[], width: number): readonly Node[] =>
-  withPrinter(nodes, () => printNodes(nodes, width))
-
-export const viewExplanations = (list: readonly Explanation[], width: number): readonly Explanation[] =>
-  withPrinter(list, () => printExplanations(list, width))
-
-export const viewLookup = (
-  result: LookupResult,
-  nodes: readonly Node[],
-  width: number,
-  ofKey: readonly Explanation[] = [],
-): LookupResult => withPrinter(result, () => printLookup(result, nodes, width) + printHolders(ofKey))
-
-export const viewDiagnostics = <Diagnostics extends object>(diagnostics: Diagnostics): Diagnostics =>
-  withPrinter(diagnostics, () => inspect(diagnostics, { depth: null, maxArrayLength: null }))
 
 /** Formats a snapshot as one line. */
 export function printSnapshot({ service, revision, instances, stale, degraded }: Snapshot): string {

@@ -1,3 +1,5 @@
+import { QUESTION_NAMES, QUESTIONS } from '../../questions/questions.ts'
+
 /** How each function is called and what it does, in one line. More lines follow for `help(name)`. */
 type Entry = readonly [usage: string, summary: string, ...details: string[]]
 
@@ -78,6 +80,13 @@ const ENTRIES: Readonly<Record<string, Entry>> = {
   help: ['help(), help(nodes)', 'this text, or more about one function'],
 }
 
+/** A question without an entry gets the summary of its command. */
+const OTHERS: Readonly<Record<string, Entry>> = Object.fromEntries(
+  QUESTION_NAMES.flatMap((name) =>
+    name in ENTRIES ? [] : [[name, [`${name}()`, QUESTIONS[name].command?.[1] ?? '']]],
+  ),
+)
+
 const ALIASES: Readonly<Record<string, string>> = { examine: 'doctor', lever: 'pull' }
 
 const FOOT = `.exit, Ctrl-D                        leave; the process keeps running
@@ -93,7 +102,9 @@ export function helpText(
   ofProgram: readonly string[],
   topic: unknown,
 ): string {
-  const entries = Object.entries(ENTRIES).filter(([name]) => name in globals && !ofProgram.includes(name))
+  const entries = Object.entries({ ...ENTRIES, ...OTHERS }).filter(
+    ([name]) => name in globals && !ofProgram.includes(name),
+  )
   const own = ofProgram.map((name) => lineOf([`${name} `, 'from the program']))
   if (topic === undefined) return [...entries.map(([, entry]) => lineOf(entry)), ...own, FOOT].join('\n')
   const given =

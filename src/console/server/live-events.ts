@@ -3,7 +3,7 @@ import { RollcallError } from '../../base/errors.ts'
 import { FORWARDED_EVENTS, onForwardedEvents } from '../../registry/forwarded-events.ts'
 import { systemClock } from '../../base/time/system.ts'
 import type { LiveEvent } from '../output/event-line.ts'
-import { nounOf, trackerOf, type Subject } from '../subject.ts'
+import { nounOf, trackerOf, type Subject } from '../../questions/subject.ts'
 
 /**
  * Events that may wait for the reader. 100,000 instances can appear in one turn, in which no reader can take any. A reader

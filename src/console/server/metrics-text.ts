@@ -1,6 +1,6 @@
 import type { Registry as PromRegistry } from 'prom-client'
 import { RollcallError } from '../../base/errors.ts'
-import type { Subject } from '../subject.ts'
+import type { Subject } from '../../questions/subject.ts'
 
 /** prom-client renames its counters for OpenMetrics, so each format needs a registry of its own. */
 const PROM_REGISTRIES = {

@@ -1,7 +1,7 @@
 import type { AsyncCompleter } from 'node:readline'
 import type { REPLServer } from 'node:repl'
 import { printable } from '../output/table.ts'
-import { isRegistry, trackerOf, type Subject } from '../subject.ts'
+import { isRegistry, trackerOf, type Subject } from '../../questions/subject.ts'
 
 /** More names than these are of no use on a screen. */
 const MAX_NAMES = 200

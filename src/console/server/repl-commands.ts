@@ -1,39 +1,27 @@
 import { EventEmitter } from 'node:events'
-import { FORWARDED_EVENTS, onForwardedEvents } from '../../registry/forwarded-events.ts'
-import { printEvent } from '../output/event-line.ts'
-import { helpText } from './help.ts'
-import { printMetrics } from './metrics-text.ts'
-import { drain } from './remote-commands.ts'
-import type { Examination, ExamineOptions } from '../../registry/operations/doctor/types.ts'
-import type { Registry } from '../../registry/registry.ts'
-import type { Instance } from '../../registry/api/types.ts'
-import type { Explanation, LookupResult, LookupOptions } from '../../registry/api/lookups.ts'
-import type { WatchOptions } from '../../registry/api/watches.ts'
+import { inspect } from 'node:util'
+import { systemClock } from '../../base/time/system.ts'
+import { argumentError, checkOptions } from '../../base/validation.ts'
+import { QUESTIONS, type Args, type QuestionName } from '../../questions/questions.ts'
+import { isRegistry, trackerOf, type Subject } from '../../questions/subject.ts'
 import { filterOf, isIdle } from '../../registry/api/describe-lever.ts'
 import type { Lever, LeverSpec } from '../../registry/api/levers.ts'
-import { printIdle, viewLever, viewLevers } from '../output/lever-views.ts'
-import { viewExamination } from '../output/examination.ts'
-import type {
-  HistoryOptions,
-  JournalRecord,
-  PastLookup,
-  WhyOptions,
-} from '../../registry/operations/journal/types.ts'
-import { argumentError, checkOptions } from '../../base/validation.ts'
-import { systemClock } from '../../base/time/system.ts'
+import type { LookupOptions, LookupResult } from '../../registry/api/lookups.ts'
+import type { Instance } from '../../registry/api/types.ts'
+import type { WatchOptions } from '../../registry/api/watches.ts'
+import { FORWARDED_EVENTS, onForwardedEvents } from '../../registry/forwarded-events.ts'
+import type { Examination, ExamineOptions } from '../../registry/operations/doctor/types.ts'
+import type { Registry } from '../../registry/registry.ts'
 import { readMoment } from '../moment.ts'
-import { entriesIn, isRegistry, topicsOf, trackerOf, type Subject } from '../subject.ts'
-import { viewEntries, viewTopics } from '../output/entries.ts'
-import { viewPubSubs } from '../output/pubsubs.ts'
-import { viewHistory, viewPastLookup } from '../output/journal.ts'
-import {
-  printSnapshot,
-  viewLookup,
-  viewDiagnostics,
-  viewExplanations,
-  viewNodes,
-  viewServices,
-} from '../output/views.ts'
+import { printEvent } from '../output/event-line.ts'
+import { printExamination } from '../output/examination.ts'
+import { printIdle, printLevers } from '../output/lever-views.ts'
+import { PRINTERS } from '../output/printers.ts'
+import { withPrinter } from '../output/table.ts'
+import { printHolders, printLookup, printServices, printSnapshot } from '../output/views.ts'
+import { helpText } from './help.ts'
+import { printMetrics } from './metrics-text.ts'
+import { answer } from './remote-commands.ts'
 
 /** Where the commands of a session print. */
 export interface CommandOutput {
@@ -43,12 +31,31 @@ export interface CommandOutput {
   print(text: string): void
 }
 
-/** Options in which people may write a moment as a text, such as `'13:02'`. */
-type WithMoment<Options, Field extends string> = Omit<Options, Field> &
-  Partial<Record<Field, number | string>>
+const OF_TRACKERS: readonly string[] = ['nodes', 'topics', 'list', 'pubsubs'] satisfies QuestionName[]
 
-const msOf = (moment: number | string | undefined): number | undefined =>
-  typeof moment === 'string' ? readMoment(moment, systemClock.wallNow()) : moment
+/** The arguments in their order, and then the options. People may write a moment as a text, such as `'13:02'`. */
+function argsOf(name: QuestionName, values: readonly unknown[]): Args {
+  const [names, known] = [Object.keys(QUESTIONS[name].args ?? {}), QUESTIONS[name].options ?? {}]
+  const [args, given = {}] = [
+    Object.fromEntries(names.map((arg, at) => [arg, values[at]])),
+    values[names.length],
+  ]
+  // A mistake such as `drain({ graceMs })` must not drain anything.
+  if (name === 'drain' && !['string', 'undefined'].includes(typeof args['name']))
+    throw argumentError('The name', args['name'], 'must be that of a service')
+  if (QUESTIONS[name].options === undefined) return args
+  checkOptions(given, [...Object.keys(known), 'signal'])
+  const read = (option: string, value: unknown): unknown =>
+    known[option]?.flag?.[2] === 'moment' && typeof value === 'string'
+      ? readMoment(value, systemClock.wallNow())
+      : value
+  return {
+    ...args,
+    options: Object.fromEntries(
+      Object.entries(given as object).map(([option, value]) => [option, read(option, value)]),
+    ),
+  }
+}
 
 /**
  * A name that no service has had is taken as the name or id of a node.
@@ -70,23 +77,6 @@ function servicesOf(
   if (ofNode.length > 0 && output.width < Infinity)
     output.print('No service has this name. These are the services of the node:')
   return ofNode
-}
-
-interface DrainTimes {
-  readonly graceMs?: number
-  readonly settleMs?: number
-}
-
-/** A mistake such as `drain({ graceMs })` must not drain anything. */
-async function drainOf(
-  registry: Registry,
-  name: string | undefined,
-  times: DrainTimes,
-): Promise<readonly Instance[]> {
-  if (name !== undefined && typeof name !== 'string')
-    throw argumentError('The name', name, 'must be that of a service')
-  checkOptions(times, ['graceMs', 'settleMs'])
-  return await drain(registry, { ...times, ...(name !== undefined && { name }) })
 }
 
 /** A `repl` offers Node's module under the name `events`. So the function also works as that module, which is a class. */
@@ -121,15 +111,16 @@ export class ReplCommands {
   /** The global variables of the session, by name. */
   get globals(): Readonly<Record<string, unknown>> {
     const subject = this.#subject
-    const tracker = trackerOf(subject)
     const output = this.#output
+    const names = Object.keys(PRINTERS).filter((name) => isRegistry(subject) || OF_TRACKERS.includes(name))
     const globals: Readonly<Record<string, unknown>> = {
       ...(isRegistry(subject) && this.#globalsOf(subject)),
-      tracker,
-      nodes: () => viewNodes(subject.nodes(), output.width),
-      topics: () => viewTopics(topicsOf(tracker), output.width),
-      list: (topic: string) => viewEntries(entriesIn(tracker, topic), output.width),
-      diagnostics: () => viewDiagnostics(subject.diagnostics()),
+      ...Object.fromEntries(
+        names.map((name) => [name, (...values: unknown[]) => this.#ask(name as QuestionName, values)]),
+      ),
+      tracker: trackerOf(subject),
+      diagnostics: () =>
+        withPrinter(subject.diagnostics(), (all) => inspect(all, { depth: null, maxArrayLength: null })),
       events: besideNodeEvents(() => this.#printEvents()),
       metrics: () => this.#slow(printMetrics(subject).then((text) => output.print(text.trimEnd()))),
       help: (topic?: unknown): void => output.print(helpText(globals, this.#ofProgram, topic)),
@@ -147,6 +138,14 @@ export class ReplCommands {
     return result
   }
 
+  #ask(name: QuestionName, values: readonly unknown[]): unknown {
+    const args = argsOf(name, values)
+    const show = (result: object): object =>
+      withPrinter(result, () => PRINTERS[name]?.(result as never, this.#output.width, args) ?? '')
+    const result = answer(this.#subject, name, args) as object
+    return result instanceof Promise ? this.#slow(result.then(show)) : show(result)
+  }
+
   #printEvents(): void {
     const output = this.#output
     this.#unsubscribes.add(
@@ -159,39 +158,27 @@ export class ReplCommands {
   #globalsOf(registry: Registry): Readonly<Record<string, unknown>> {
     const output = this.#output
     const examine = async (options?: ExamineOptions): Promise<Examination> =>
-      viewExamination(await registry.examine(options))
+      withPrinter(await registry.examine(options), printExamination)
+    const showLever = (lever: Lever): Lever => withPrinter(lever, () => printLevers([lever], output.width))
     return {
       registry,
-      services: (name?: string, options?: { readonly node?: string }): readonly Instance[] =>
-        viewServices(servicesOf(registry, output, name, options), registry.nodes(), output.width),
-      lookup: (name: string, requirement?: string, options?: LookupOptions): LookupResult =>
-        viewLookup(
-          registry.lookup(name, requirement, options),
-          registry.nodes(),
-          output.width,
-          options?.key === undefined ? [] : registry.explain(name, requirement, options),
-        ),
-      explain: (name: string, requirement?: string, options?: LookupOptions): readonly Explanation[] =>
-        viewExplanations(registry.explain(name, requirement, options), output.width),
-      why: (name: string, requirement?: string, options: WithMoment<WhyOptions, 'at'> = {}): PastLookup =>
-        viewPastLookup(registry.why(name, requirement, { ...options, at: msOf(options.at) }), output.width),
-      history: (name?: string, options: WithMoment<HistoryOptions, 'since'> = {}): readonly JournalRecord[] =>
-        viewHistory(registry.history(name, { ...options, since: msOf(options.since) })),
+      services: (name?: string, options?: { readonly node?: string }): readonly Instance[] => {
+        const nodes = registry.nodes()
+        return withPrinter(servicesOf(registry, output, name, options), (list) =>
+          printServices(list, nodes, output.width),
+        )
+      },
+      lookup: (name: string, requirement?: string, options?: LookupOptions): LookupResult => {
+        const [result, nodes] = [registry.lookup(name, requirement, options), registry.nodes()]
+        const ofKey = options?.key === undefined ? [] : registry.explain(name, requirement, options)
+        return withPrinter(result, () => printLookup(result, nodes, output.width) + printHolders(ofKey))
+      },
       watch: (name: string, requirement?: string, options?: WatchOptions): void =>
         this.#watch(registry, name, requirement, options),
-      levers: () => viewLevers(registry.levers.list(), output.width),
-      pull: (spec: LeverSpec) => viewLever(this.#pull(registry, spec), output.width),
-      release: (id: string) => viewLever(registry.levers.release(id), output.width),
+      pull: (spec: LeverSpec) => showLever(this.#pull(registry, spec)),
+      release: (id: string) => showLever(registry.levers.release(id)),
       examine,
       doctor: (options?: ExamineOptions) => this.#slow(examine(options)),
-      pubsubs: (name?: string, options?: ExamineOptions) =>
-        this.#slow(
-          registry.pubsubs(name, options).then((list) => viewPubSubs(list, output.width, name !== undefined)),
-        ),
-      drain: (name?: string, times: DrainTimes = {}) =>
-        this.#slow(
-          drainOf(registry, name, times).then((instances) => viewServices(instances, [], output.width)),
-        ),
     }
   }
 

@@ -5,7 +5,7 @@ import { failureOf, runCommand } from './remote-commands.ts'
 import { Prompt, type PromptOptions } from './prompt.ts'
 import { CLIENT_SCHEMA, encodeMessage, MAX_LINE_LENGTH, MessageReader } from '../message.ts'
 import type { Call, ClientMessage, ConsoleMessage, TerminalInfo } from '../message.ts'
-import type { Subject } from '../subject.ts'
+import type { Subject } from '../../questions/subject.ts'
 
 /**
  * Unread output of a client that may have stopped reading. It has some time to read it, because a single output can be

@@ -1,20 +1,4 @@
-/** The part of JSON Schema (2020-12) that the document uses. */
-export interface Schema {
-  readonly $ref?: string
-  readonly type?: string | readonly string[]
-  readonly description?: string
-  readonly enum?: readonly (string | boolean | null)[]
-  readonly const?: string | boolean
-  readonly pattern?: string
-  readonly minLength?: number
-  readonly minimum?: number
-  readonly maximum?: number
-  readonly items?: Schema
-  readonly properties?: Readonly<Record<string, Schema>>
-  readonly required?: readonly string[]
-  readonly additionalProperties?: boolean | Schema
-  readonly anyOf?: readonly Schema[]
-}
+import type { Schema } from '../../base/json-schema.ts'
 
 export interface Parameter {
   readonly name: string

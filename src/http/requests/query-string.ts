@@ -1,5 +1,6 @@
 import { argumentError, printValue } from '../../base/validation.ts'
 import { RollcallError } from '../../base/errors.ts'
+import type { Parameters } from '../../questions/parameters.ts'
 
 /** Query parameters by name. */
 export type QueryString = ReadonlyMap<string, string>
@@ -36,30 +37,22 @@ export function readQueryString(text: string, known: readonly string[]): QuerySt
 const ruleFor = (known: readonly string[]): string =>
   known.length === 0 ? 'this path accepts none' : `must be one of ${known.join(', ')}`
 
-/** The lookup options among the parameters. Undefined when the query has none of them. */
+/** The values of these options among the parameters. Undefined when the query has none of them. */
 export function readOptions(
   query: QueryString,
-  names: readonly string[],
+  known: Parameters,
 ): Readonly<Record<string, unknown>> | undefined {
   let options: Record<string, unknown> | undefined
-  for (const name of names) {
-    const text = query.get(name)
-    if (text !== undefined) (options ??= {})[name] = readValue(name, text)
+  for (const [name, text] of query) {
+    const type = Object.hasOwn(known, name) ? (known[name]?.schema?.type ?? 'string') : undefined
+    if (type !== undefined)
+      (options ??= {})[name] = type === 'string' ? readText(name, text) : readNumber(name, text)
   }
   return options
 }
 
-const NUMBERS: ReadonlySet<string> = new Set([
-  'minShare',
-  'minZoneInstances',
-  'maxStaleMs',
-  'at',
-  'since',
-  'limit',
-])
-
-function readValue(name: string, text: string): unknown {
-  if (name !== 'metadata') return NUMBERS.has(name) ? readNumber(name, text) : text
+function readText(name: string, text: string): unknown {
+  if (name !== 'metadata') return text
   try {
     return JSON.parse(text)
   } catch {

@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
-import { FILTER_FIELDS } from '../../registry/lookup/query.ts'
-import type { FilterOptions } from '../../registry/api/lookups.ts'
+import { FILTERS } from '../../questions/parameters.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Instance } from '../../registry/api/types.ts'
 import { argumentError, isRecord } from '../../base/validation.ts'
@@ -12,18 +11,15 @@ import { httpServicesOf, traefikConfiguration, type TraefikNames } from '../disc
 import { readOptions, readQueryString, type QueryString } from '../requests/query-string.ts'
 import { problem } from '../responses/problem.ts'
 import { json, type HttpResponse } from '../responses/response.ts'
-import type { Routes } from './route.ts'
+import type { Handlers } from './route.ts'
 
-const SELECTION = ['version', ...FILTER_FIELDS]
+const SELECTION = ['version', ...Object.keys(FILTERS)]
 
 /** More would let one request block the event loop. Envoy asks for one name in each request. */
 const MAX_RESOURCE_NAMES = 100
 
-/** Envoy describes itself in each request, with all its extensions. In version 1.26 that takes 40 kB. */
-const ENVOY_BODY_BYTES = 1_048_576
-
 /** The instances in the formats of Prometheus, Traefik and Envoy. */
-export function discoveryRoutes(registry: Registry): Routes {
+export function discoveryHandlers(registry: Registry): Handlers {
   const served = new ServedNames()
   let hasAnswered = false
   // These tools keep their last list after an error. So once they have one of this node, they must get its changes.
@@ -35,39 +31,20 @@ export function discoveryRoutes(registry: Registry): Routes {
     return problem(503, 'ROLLCALL_HTTP_BUSY', detail, {}, { 'Retry-After': '1' })
   }
   return {
-    '/v1/sd/prometheus': {
-      GET: {
-        access: 'read',
-        queryParameters: ['service', ...SELECTION],
-        handle: ({ query, request }) => ifJoined(tagged(request, prometheusTargets(select(registry, query)))),
-      },
+    prometheus: ({ query, request }) => ifJoined(tagged(request, prometheusTargets(select(registry, query)))),
+    traefik: ({ query, request }) => {
+      const instances = select(registry, query)
+      const names = traefikNames(registry, query, served)
+      return ifJoined(tagged(request, traefikConfiguration(instances, names, query.get('domain'))))
     },
-    '/v1/sd/traefik': {
-      GET: {
-        access: 'read',
-        queryParameters: ['service', 'domain', 'keep', ...SELECTION],
-        handle: ({ query, request }) => {
-          const instances = select(registry, query)
-          const names = traefikNames(registry, query, served)
-          return ifJoined(tagged(request, traefikConfiguration(instances, names, query.get('domain'))))
-        },
-      },
-    },
-    '/v3/discovery:endpoints': {
-      POST: {
-        access: 'read',
-        isForEnvoy: true,
-        longBodyBytes: ENVOY_BODY_BYTES,
-        handle: async ({ body, request }) => ifJoined(answerEnvoy(registry, request, await body())),
-      },
-    },
+    envoy: async ({ body, request }) => ifJoined(answerEnvoy(registry, request, await body())),
   }
 }
 
 /** The matching instances of one service, or of all. Cost: proportional to all instances. */
 function select(registry: Registry, query: QueryString, service = query.get('service')): readonly Instance[] {
   // The registry checks the values.
-  const filters = readOptions(query, FILTER_FIELDS) as FilterOptions | undefined
+  const filters = readOptions(query, FILTERS)
   const find = (name: string): readonly Instance[] => registry.lookupAll(name, query.get('version'), filters)
   if (service !== undefined) return byId(find(service))
   const names = new Set(registry.services().map(({ name }) => name))

@@ -2,10 +2,10 @@ import { RollcallError } from '../../base/errors.ts'
 import { warnOfError } from '../../base/masked-error.ts'
 import type { MetricsSource } from '../options.ts'
 import { HttpError } from '../responses/problem.ts'
-import type { Route, Routes } from './route.ts'
+import type { Handlers, Route } from './route.ts'
 
 /** Metrics for Prometheus. Without a source there is no route. */
-export function metricsRoutes(sources: readonly MetricsSource[]): Routes {
+export function metricsHandlers(sources: readonly MetricsSource[]): Handlers {
   const last = sources.at(-1)
   if (last === undefined) return {}
   const handle: Route['handle'] = async ({ request }) => {
@@ -16,7 +16,7 @@ export function metricsRoutes(sources: readonly MetricsSource[]): Routes {
     const source = sources.find(({ contentType }) => accepted.includes(mediaTypeOf(contentType))) ?? last
     return { status: 200, text: await readMetrics(source), type: source.contentType }
   }
-  return { '/metrics': { GET: { access: 'read', handle } } }
+  return { metrics: handle }
 }
 
 /** An item of the header `Accept` with the weight 0. */

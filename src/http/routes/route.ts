@@ -1,9 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Guard } from '../requests/auth.ts'
+import type { RouteSpec } from '../openapi/route-table.ts'
 import type { QueryString } from '../requests/query-string.ts'
 import type { HttpResponse } from '../responses/response.ts'
 
-interface RouteRequest {
+export interface RouteRequest {
   /** The path parameter, decoded. '' when the path has none. */
   readonly parameter: string
   readonly query: QueryString
@@ -14,16 +14,9 @@ interface RouteRequest {
 }
 
 /** Handler of one method at one path. */
-export interface Route extends Guard {
+export interface Route extends Omit<RouteSpec, 'line' | 'summary' | 'responses'> {
   /** Names of the accepted query parameters. Default: none. */
   readonly queryParameters?: readonly string[]
-  /** A body may have so many bytes, unless the user has set `maxBodyBytes` below its default. */
-  readonly longBodyBytes?: number
-  /**
-   * Skips the checks of the `Host` header, the request rate and the closed registry. A supervisor must always get the health of
-   * the process.
-   */
-  readonly isUnconditional?: boolean
   /** Returns undefined when it writes the response itself. Throws or rejects with a `RollcallError`. */
   readonly handle: (request: RouteRequest) => HttpResponse | Promise<HttpResponse> | undefined
 }
@@ -32,3 +25,6 @@ type Method = 'GET' | 'PUT' | 'POST' | 'DELETE'
 
 /** Routes by path and method. One segment of a path may be a parameter (`:name`). */
 export type Routes = Readonly<Record<string, Readonly<Partial<Record<Method, Route>>>>>
+
+/** By the id of the operation in `ROUTES`. */
+export type Handlers = Readonly<Record<string, Route['handle']>>

@@ -48,6 +48,17 @@ export type PrereleasePolicy = 'include' | 'exclude'
  */
 export type Balance = 'round-robin' | 'random' | 'weighted' | 'least-pending' | 'hash' | 'owner' | 'first'
 
+/** @internal */
+export const BALANCES: readonly Balance[] = [
+  'round-robin',
+  'random',
+  'weighted',
+  'least-pending',
+  'hash',
+  'owner',
+  'first',
+]
+
 /**
  * Which of the matching versions get calls:
  * - `highest`: only the highest one, as soon as it has `minShare` of the weight

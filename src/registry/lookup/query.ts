@@ -1,3 +1,4 @@
+import { BALANCES } from '../api/lookups.ts'
 import type { NodeId } from '../../core/frame.ts'
 import { labelFault } from '../../core/name.ts'
 import { argumentError, checkOptions, isRecord, MAX_TIMER_MS } from '../../base/validation.ts'
@@ -81,15 +82,6 @@ export const LOOKUP_FIELDS = [...PRESENT_FIELDS, ...STALE_FIELDS] as const
 
 const POLICIES: readonly PrereleasePolicy[] = ['include', 'exclude']
 const VERSIONS: readonly VersionPolicy[] = ['highest', 'all']
-export const BALANCES: readonly Balance[] = [
-  'round-robin',
-  'random',
-  'weighted',
-  'least-pending',
-  'hash',
-  'owner',
-  'first',
-]
 export const STALE_POLICIES: readonly StalePolicy[] = ['fail-closed', 'keep-last']
 const NO_OPTIONS: LookupOptions = Object.freeze({})
 

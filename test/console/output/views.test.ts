@@ -1,8 +1,15 @@
 import { inspect } from 'node:util'
 import { expect, test } from 'vitest'
-import { printSnapshot, viewLookup, viewNodes, viewServices } from '../../../src/console/output/views.ts'
+import { withPrinter } from '../../../src/console/output/table.ts'
+import { printLookup, printNodes, printServices, printSnapshot } from '../../../src/console/output/views.ts'
 import type { Registry } from '../../../src/registry/registry.ts'
 import type { Instance } from '../../../src/registry/api/types.ts'
+
+const [viewServices, viewLookup, viewNodes] = [printServices, printLookup, printNodes].map(
+  (print) =>
+    (value, ...more) =>
+      withPrinter(value, () => print(value, ...more)),
+)
 
 const instance = (fields: Partial<Instance>): Instance =>
   ({

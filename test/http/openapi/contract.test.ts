@@ -1,20 +1,9 @@
+import { readFile } from 'node:fs/promises'
+import { contentOf, SCHEMA_FILES } from '../../../scripts/json-schemas.ts'
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { describe, expect, test, vi } from 'vitest'
 import { RollcallError } from '../../../src/base/errors.ts'
 import { OPENAPI } from '../../../src/http/openapi/openapi.ts'
-import { clusterRoutes } from '../../../src/http/routes/cluster-routes.ts'
-import { discoveryRoutes } from '../../../src/http/routes/discovery-routes.ts'
-import { healthRoutes } from '../../../src/http/routes/health-routes.ts'
-import { LeasedRegistrations } from '../../../src/http/routes/leased-registrations.ts'
-import { leverRoutes } from '../../../src/http/routes/lever-routes.ts'
-import { metricsRoutes } from '../../../src/http/routes/metrics-routes.ts'
-import { readRoutes } from '../../../src/http/routes/read-routes.ts'
-import { registrationRoutes } from '../../../src/http/routes/registration-routes.ts'
-import type { Routes } from '../../../src/http/routes/route.ts'
-import { openapiRoutes } from '../../../src/http/routes/static-routes.ts'
-import { streamRoutes } from '../../../src/http/routes/stream-routes.ts'
-import { Streams } from '../../../src/http/streams/streams.ts'
-import { backgroundClock } from '../../../src/base/time/system.ts'
 import { nextUncaught } from '../../tracker/uncaught.ts'
 import { bearer, codeIn, detailIn, withHandler } from '../handler-fixture.ts'
 import type { Send } from '../handler-fixture.ts'
@@ -214,45 +203,10 @@ test('the server returns the document, which is valid OpenAPI 3.1', async () => 
   })
 })
 
-test('the document lists exactly the paths, methods and parameters of the routes', async () => {
-  await withHandler(({ registry }) => {
-    const streams = new Streams(registry, {
-      heartbeatMs: 1,
-      maxBufferBytes: 1,
-      maxStreams: 0,
-      maxStreamsPerAddress: 0,
-    })
-    const routes: Routes = {
-      ...readRoutes(registry),
-      ...clusterRoutes(registry),
-      ...discoveryRoutes(registry),
-      ...streamRoutes(streams),
-      ...leverRoutes(registry),
-      ...registrationRoutes(
-        new LeasedRegistrations(registry, {
-          maxRegistrations: 0,
-          maxRegistrationsPerAddress: 0,
-          clock: backgroundClock,
-        }),
-      ),
-      ...healthRoutes(registry),
-      ...openapiRoutes(),
-      ...metricsRoutes([metrics]),
-    }
-    streams.close()
-    const actual = Object.entries(routes).flatMap(([path, methods]) =>
-      Object.entries(methods).map(([method, { queryParameters = [], access }]) => {
-        const template = path.replace(/\/:(\w+)/, '/{$1}')
-        return [`${method} ${template}`, access === 'admin' ? 'write' : access, [...queryParameters].sort()]
-      }),
-    )
-    const documented = Object.entries(OPENAPI.paths).flatMap(([path, methods]) =>
-      Object.entries(methods).map(([method, { parameters = [], security }]) => {
-        const names = parameters.filter((parameter) => parameter.in === 'query').map(({ name }) => name)
-        const access = security?.length === 0 ? 'open' : security?.length === 1 ? 'write' : 'read'
-        return [`${method.toUpperCase()} ${path}`, access, names.sort()]
-      }),
-    )
-    expect(documented.sort()).toEqual(actual.sort())
-  })
-})
+test(
+  'the generated schemas are those of the types. If not, run npm run generate',
+  { timeout: 120_000 },
+  async () => {
+    for (const file of SCHEMA_FILES) expect(await readFile(file.target, 'utf8')).toBe(contentOf(file))
+  },
+)

@@ -2,6 +2,7 @@ import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { readOptions, readQueryString } from '../../../src/http/requests/query-string.ts'
 import { decodeParameter, Router } from '../../../src/http/routes/router.ts'
+import { FILTERS, LOOKUP, STALE } from '../../../src/questions/parameters.ts'
 import { codeOf } from '../../wire/codes.ts'
 import { effort } from '../../support/effort.ts'
 
@@ -79,8 +80,8 @@ describe('query strings', () => {
       'maxStaleMs',
       'minZoneInstances',
     ])
-    expect(readOptions(query, ['node', 'maxStaleMs', 'zone'])).toEqual({ node: 'a', maxStaleMs: 1.5 })
-    expect(readOptions(query, ['minZoneInstances'])).toEqual({ minZoneInstances: -2 })
-    expect(readOptions(query, ['zone'])).toBeUndefined()
+    expect(readOptions(query, { ...FILTERS, ...STALE })).toEqual({ node: 'a', maxStaleMs: 1.5 })
+    expect(readOptions(query, LOOKUP)).toMatchObject({ minZoneInstances: -2 })
+    expect(readOptions(query, { zone: {} })).toBeUndefined()
   })
 })

@@ -1,15 +1,11 @@
-import { RollcallError } from '../../../base/errors.ts'
 import type { Clock, Timer } from '../../../base/time/clock.ts'
 import { inBackground } from '../../../base/time/system.ts'
 import { OBEDIENCE_SURVEY_MS } from '../../api/obedience.ts'
 import type { RegistryNode } from '../../api/node.ts'
 import type { Tracker } from '../../../tracker/tracker.ts'
 import type { Survey } from '../../../tracker/views/types.ts'
-import { checkGiven, checkSignal } from '../../../base/checks.ts'
-import { checkOptions } from '../../../base/validation.ts'
 import { freeze } from '../../../tracker/diagnostics/diagnostics.ts'
 import { viewOfLever } from '../../api/describe-lever.ts'
-import { checkName } from '../../lookup/query.ts'
 import type { OutlierRules } from '../../balance/outlier.ts'
 import type { Blame } from '../../observers/blame/blame.ts'
 import type { Holds } from '../../holds/holds.ts'
@@ -17,32 +13,17 @@ import type { LeverDesk } from '../levers/lever-desk.ts'
 import { reportOf } from '../levers/reports.ts'
 import { findProblems } from './findings.ts'
 import { overdueHolds } from './hold-checks.ts'
-import { Look, pauseMsOf, type Observation } from './look.ts'
+import { pauseMsOf, type Observation } from './look.ts'
 import { instancesOf, ownFacts } from './own-facts.ts'
-import { pubsubsOf } from './pubsubs.ts'
+import { MIN_SURVEY_MS, surveysOf } from './surveys.ts'
 import { ServiceCounts } from './service-counts.ts'
-import type { Examination, ExamineOptions, PubSubStatus } from './types.ts'
+import type { Examination, ExamineOptions } from './types.ts'
 import { LostAddresses } from '../../observers/lost-addresses.ts'
 import type { Line } from '../../stages/line.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'
 import type { UnavailableServices } from '../journal/unavailable.ts'
 
-const MIN_TIMEOUT_MS = 1_000
-const MAX_TIMEOUT_MS = 600_000
-const DEFAULT_TIMEOUT_MS = 10_000
-/** Default time for each known node. Two surveys take a third of the time each. */
-const TIMEOUT_PER_NODE_MS = 30
-/** In a shorter survey, even healthy nodes may answer too late. */
-const MIN_SURVEY_MS = 500
-/** Examinations with different timeouts that may run at once. */
-const MAX_RUNNING = 4
-/** Time between the starts of two examinations. Other nodes would refuse more requests. */
-const SPACING_MS = 500
-
-export interface DoctorParts extends Pick<
-  RegistryNode,
-  'tracker' | 'clock' | 'nodeInfo' | 'views' | 'pubsub'
-> {
+export interface DoctorParts extends Pick<RegistryNode, 'tracker' | 'clock' | 'nodeInfo' | 'views'> {
   readonly index: ServiceIndex
   readonly line: Pick<Line, 'frozen'>
   readonly unavailable: UnavailableServices
@@ -72,7 +53,6 @@ export class Doctor {
   readonly #tracker: Tracker
   readonly #clock: Clock
   readonly #views: RegistryNode['views']
-  readonly #pubsub: RegistryNode['pubsub']
   readonly #index: ServiceIndex
   readonly #holds: DoctorParts['holds']
   readonly #levers: LeverDesk
@@ -80,8 +60,6 @@ export class Doctor {
   readonly #safeRollouts: boolean
   /** By timeout. Callers with the same timeout share one examination. */
   readonly #running = new Map<number, Promise<Examination>>()
-  readonly #runningForPubSubs = new Map<number, Promise<readonly PubSubStatus[]>>()
-  #startedAt = -Infinity
 
   constructor(parts: DoctorParts) {
     const { tracker, clock, views, index, line, unavailable, levers, calls, holds, outliers } = parts
@@ -106,7 +84,6 @@ export class Doctor {
     this.#tracker = tracker
     this.#clock = clock
     this.#views = views
-    this.#pubsub = parts.pubsub
     this.#index = index
     this.#holds = holds
     this.#safeRollouts = outliers.safeRollouts
@@ -127,18 +104,7 @@ export class Doctor {
 
   /** See `Registry.examine`. */
   examine(options: ExamineOptions): Promise<Examination> {
-    return this.#share(this.#running, options, 1, (timeoutMs) => this.#run(timeoutMs))
-  }
-
-  /** See `Registry.pubsubs`. */
-  async pubsubs(name: string | undefined, options: ExamineOptions): Promise<readonly PubSubStatus[]> {
-    if (name !== undefined) checkName('The name of the pubsub', name)
-    const all = await this.#share(this.#runningForPubSubs, options, 1 / 3, async (timeoutMs) => {
-      const leftMs = await this.#takeTurn(timeoutMs)
-      const look = new Look(await this.#survey(leftMs()))
-      return freeze(pubsubsOf(look, this.#tracker.nodes(), (node) => this.#pubsub.endsOf(node)))
-    })
-    return name === undefined ? all : Object.freeze(all.filter((pubsub) => pubsub.name === name))
+    return surveysOf(this.#tracker).share(this.#running, options, 1, (timeoutMs) => this.#run(timeoutMs))
   }
 
   /** An administrator may have restarted. It can release its earlier levers by their ids alone, but returns only those that it knows. */
@@ -147,48 +113,11 @@ export class Doctor {
     this.#levers.noteReports((await this.#views.survey(OBEDIENCE_SURVEY_MS)).views)
   }
 
-  /** Joins the run with the same timeout, or starts one. `share`: the part of the default timeout that a run needs. */
-  async #share<Result>(
-    running: Map<number, Promise<Result>>,
-    options: ExamineOptions,
-    share: number,
-    run: (timeoutMs: number) => Promise<Result>,
-  ): Promise<Result> {
-    checkOptions(options, ['timeoutMs', 'signal'])
-    checkGiven('timeoutMs', options.timeoutMs, timeoutFault)
-    checkSignal(options.signal)
-    const { timeoutMs = share * this.#defaultTimeoutMs(), signal } = options
-    signal?.throwIfAborted()
-    const result = running.getOrInsertComputed(timeoutMs, () => {
-      if (running.size < MAX_RUNNING) return run(timeoutMs).finally(() => running.delete(timeoutMs))
-      const message = `${MAX_RUNNING} examinations with other timeouts are running: try again later`
-      throw new RollcallError('ROLLCALL_LIMIT_EXCEEDED', message)
-    })
-    return await (signal === undefined ? result : unlessAborted(result, signal))
-  }
-
-  #defaultTimeoutMs(): number {
-    const { periods } = this.#views
-    // Two surveys and the pause between them must fit. A single request gets half of the time of its survey, so each
-    // survey needs two probe time-outs.
-    const forPeriods = pauseMsOf(periods) + 4 * periods.probeTimeoutMs + 2 * MIN_SURVEY_MS
-    const forNodes = TIMEOUT_PER_NODE_MS * this.#tracker.nodes().length
-    return Math.min(MAX_TIMEOUT_MS, Math.max(DEFAULT_TIMEOUT_MS, forPeriods, forNodes))
-  }
-
-  /** Waits until other nodes take a further request. Resolves with a function that tells the time that is left. */
-  async #takeTurn(timeoutMs: number): Promise<() => number> {
-    const calledAt = this.#clock.now()
-    this.#startedAt = Math.max(calledAt, Math.min(this.#startedAt + SPACING_MS, calledAt + timeoutMs / 2))
-    if (this.#startedAt > calledAt) await this.#views.deadlines.wait(this.#startedAt - calledAt)
-    return () => calledAt + timeoutMs - this.#clock.now()
-  }
-
   async #run(timeoutMs: number): Promise<Examination> {
     const { id, name } = this.#tracker
     const views = this.#views
     const at = this.#clock.wallNow()
-    const leftMs = await this.#takeTurn(timeoutMs)
+    const leftMs = await surveysOf(this.#tracker).takeTurn(timeoutMs)
     const pauseMs = pauseMsOf(views.periods)
     const canRepeat = leftMs() >= pauseMs + 2 * MIN_SURVEY_MS
     const first = await this.#survey(canRepeat ? (leftMs() - pauseMs) / 2 : leftMs())
@@ -215,19 +144,11 @@ export class Doctor {
   }
 
   async #survey(timeoutMs: number): Promise<Observation> {
-    const tracker = this.#tracker
-    if (tracker.closed) throw new RollcallError('ROLLCALL_CLOSED')
-    const own = ownFacts(tracker, this.#index, this.#lost.byNode(), this.#safeRollouts)
-    const survey = await this.#views.survey(timeoutMs)
-    if (this.#tracker.closed) throw new RollcallError('ROLLCALL_CLOSED')
+    const own = ownFacts(this.#tracker, this.#index, this.#lost.byNode(), this.#safeRollouts)
+    const survey = await surveysOf(this.#tracker).survey(timeoutMs)
     return { ...survey, own: { ...own, unevenKeys: this.#holds.unevenKeys() } }
   }
 }
-
-const timeoutFault = (ms: unknown): string | undefined =>
-  typeof ms === 'number' && ms >= MIN_TIMEOUT_MS && ms <= MAX_TIMEOUT_MS
-    ? undefined
-    : `must be a number from ${MIN_TIMEOUT_MS} to ${MAX_TIMEOUT_MS}`
 
 const hasPendingDials = ({ views }: Survey): boolean =>
   views.some(({ nodes }) => nodes.some(({ dial }) => dial === 'pending'))
@@ -241,12 +162,4 @@ function withLabels({ views, unanswered }: Survey): Survey {
     options: { ...view.options, secrets: view.options.secrets?.map(labelOf) ?? null },
   }))
   return { views: labelled, unanswered }
-}
-
-function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal.reason as Error)
-    signal.addEventListener('abort', abort)
-    void promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort))
-  })
 }

@@ -66,7 +66,7 @@ export interface JournalRecord {
    * `outlier_ended`: `gone` or `suspected`, if that keeps the instance from getting its calls back.
    */
   readonly reason?: string
-  /** For a verdict about a node: how long it had not been heard, ms. */
+  /** For a verdict about a node: how long it had not been heard, in whole ms. */
   readonly silentMs?: number
   /** The record in words, with the evidence for a verdict. It contains text of other nodes. */
   readonly text: string
@@ -121,7 +121,7 @@ export interface PastLookup {
 /** A service without a ready instance. Frozen. */
 export interface UnavailableService {
   readonly name: string
-  /** Time since its last ready instance went, ms. If it never had one: since this node has known the service. */
+  /** Time since its last ready instance went, in whole ms. If it never had one: since this node has known the service. */
   readonly forMs: number
   /** Number of its instances in other states. 0: all are gone. */
   readonly instances: number

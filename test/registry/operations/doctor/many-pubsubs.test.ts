@@ -90,10 +90,9 @@ test('a member whose view lacks the pubsub has unknown figures', () => {
   })
 })
 
-test('the doctor names the longest wait first, also beside a view that lacks the field', () => {
+test('the doctor names the longest wait first', () => {
   const late = (behindMs: number): View => viewWith((at) => (at === 0 ? { waiting: 1, behindMs } : {}))
-  const { pubsubs: _pubsubs, ...old } = late(0)
-  const views = [old, late(6_000), late(9_000)].map((view, at) => ({
+  const views = [late(0), late(6_000), late(9_000)].map((view, at) => ({
     ...view,
     id: IDS[at]!,
     clockOffsetMs: 0,

@@ -1,13 +1,29 @@
 import type { IncomingMessage } from 'node:http'
-import { OPENAPI } from '../openapi/openapi.ts'
+import { OPENAPI, parametersOf } from '../openapi/openapi.ts'
 import { PAGE_FILES } from '../page/built-page.mjs'
 import type { HttpResponse } from '../responses/response.ts'
-import type { Routes } from './route.ts'
+import type { Handlers, Routes } from './route.ts'
+import { ROUTES } from '../openapi/route-table.ts'
 
-/** The OpenAPI document. */
-export function openapiRoutes(): Routes {
-  const openapi: HttpResponse = { status: 200, type: 'application/json', text: JSON.stringify(OPENAPI) }
-  return { '/openapi.json': { GET: { access: 'open', handle: () => openapi } } }
+/** The routes of the table that have a handler, and the OpenAPI document. */
+export function apiRoutes(given: Handlers): Routes {
+  let document: string | undefined
+  const openapi = (): HttpResponse => ({
+    status: 200,
+    type: 'application/json',
+    text: (document ??= JSON.stringify(OPENAPI)),
+  })
+  const [handlers, routes]: [Handlers, Record<string, Routes[string]>] = [{ ...given, openapi }, {}]
+  for (const [id, spec] of Object.entries(ROUTES)) {
+    const [[method = '', path = ''], handle] = [
+      spec.line.replace(/\{(\w+)\}/, ':$1').split(' '),
+      handlers[id],
+    ]
+    const queryParameters = parametersOf(spec).flatMap((each) => (each.in === 'query' ? each.name : []))
+    if (handle !== undefined)
+      routes[path] = { ...routes[path], [method]: { ...spec, queryParameters, handle } }
+  }
+  return routes
 }
 
 /** The page may only run its own script and read from its own server. This also stops scripts hidden in service or node names. */

@@ -2,7 +2,7 @@ import { RollcallError } from '../base/errors.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 
-/** What a console looks into. */
+/** What a question is about. */
 export type Subject = Registry | Tracker
 
 export const isRegistry = (subject: Subject): subject is Registry => 'tracker' in subject
@@ -14,7 +14,7 @@ export function registryOf(subject: Subject): Registry {
   if (isRegistry(subject)) return subject
   throw new RollcallError(
     'ROLLCALL_INVALID_ARGUMENT',
-    'This command needs a registry, but the process has opened the console of a tracker. Try topics, list or nodes',
+    'This command needs a registry, but the process has opened the console of a tracker. Try topics, list, nodes or pubsubs',
   )
 }
 
