@@ -8,19 +8,6 @@ export function checkSignal(signal: unknown): void {
   throw argumentError('The option signal', signal, 'must be an AbortSignal')
 }
 
-/** Throws `ROLLCALL_INVALID_ARGUMENT` if the option is given and breaks its rule. */
-export function checkGiven<Value>(
-  option: string,
-  value: Value | undefined,
-  faultOf: (value: Value) => string | undefined,
-): void {
-  const fault = value === undefined ? undefined : faultOf(value)
-  if (fault !== undefined) throw argumentError(`The option ${option}`, value, fault)
-}
-
-export const flagFault = (value: unknown): string | undefined =>
-  typeof value === 'boolean' ? undefined : 'must be true or false'
-
 /** Throws `ROLLCALL_INVALID_ARGUMENT` unless this is a registry of this version. It may come from another copy of it. */
 export function checkRegistry(registry: unknown): void {
   if (!hasMethods(registry, ['lookup', 'diagnostics']))

@@ -6,9 +6,11 @@ export const MAX_TIMER_MS = 2_147_483_647
 
 /** Throws `ROLLCALL_INVALID_OPTION` unless `holds`. The message names the option, its value and the rule. */
 export function checkOption(holds: boolean, option: string, value: unknown, rule: string): void {
-  if (holds) return
-  throw new RollcallError('ROLLCALL_INVALID_OPTION', `${option} ${rule}, not ${printValue(value)}`)
+  if (!holds) throw optionError(option, value, rule)
 }
+
+export const optionError = (option: string, value: unknown, rule: string): RollcallError =>
+  new RollcallError('ROLLCALL_INVALID_OPTION', `${option} ${rule}, not ${printValue(value)}`)
 
 /** An error whose message names the value and the rule. */
 export const argumentError = (

@@ -1,6 +1,14 @@
-import { checkGiven } from '../base/checks.ts'
-import { FIELD_FAULTS, numberFault } from '../registry/definition/validation.ts'
-import { checkOptions, isRecord, MAX_TIMER_MS } from '../base/validation.ts'
+import {
+  readAll,
+  defaultsOf,
+  rule,
+  OBJECT,
+  matching,
+  between,
+  type OptionTable,
+  type Resolved,
+} from '../base/option-table.ts'
+import { FIELD_FAULTS } from '../registry/definition/validation.ts'
 
 export interface RegistrarOptions {
   /**
@@ -20,39 +28,29 @@ export interface RegistrarOptions {
   readonly leaseMs?: number | undefined
 }
 
-/** `leaseMs` is the default `downPeriodMs`: a silent engine counts like a silent node. */
-export const REGISTRAR_DEFAULTS = {
-  listPeriodMs: 60_000,
-  leaseMs: 30_000,
-} as const satisfies RegistrarOptions
-
-export interface ResolvedRegistrarOptions extends RegistrarOptions {
-  readonly listPeriodMs: number
-  readonly leaseMs: number
-}
-
-const textFault = (value: unknown) =>
-  typeof value === 'string' && value !== '' ? undefined : 'must be a non-empty string'
-
 /** `host:port`, with brackets around an IPv6 address. */
 export const joinHostPort = (host: string, port: number | string): string =>
   host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 
+const TEXT = matching(/./s, 'must be a non-empty string')
+
+const isHost = (host: unknown): boolean =>
+  typeof host === 'string' && host !== '' && FIELD_FAULTS.address(joinHostPort(host, 1)) === undefined
+
+/** `leaseMs` is the default `downPeriodMs`: a silent engine counts like a silent node. */
+const OPTIONS = {
+  engine: [TEXT],
+  env: [OBJECT],
+  network: [TEXT],
+  publishedHost: [rule('must be an IP address or a host name, without a port', isHost)],
+  listPeriodMs: [between(100), 60_000],
+  leaseMs: [between(100), 30_000],
+} as const satisfies OptionTable<RegistrarOptions>
+
+export const REGISTRAR_DEFAULTS = defaultsOf(OPTIONS)
+
+export type ResolvedRegistrarOptions = Resolved<RegistrarOptions, typeof OPTIONS>
+
 /** Throws `ROLLCALL_INVALID_ARGUMENT`. */
-export function resolveRegistrarOptions(options: RegistrarOptions): ResolvedRegistrarOptions {
-  checkOptions(options, ['engine', 'env', 'network', 'publishedHost', 'listPeriodMs', 'leaseMs'])
-  const { listPeriodMs = REGISTRAR_DEFAULTS.listPeriodMs, leaseMs = REGISTRAR_DEFAULTS.leaseMs } = options
-  checkGiven('engine', options.engine, textFault)
-  checkGiven('env', options.env, (env) => (isRecord(env) ? undefined : 'must be an object'))
-  checkGiven('network', options.network, textFault)
-  checkGiven(
-    'publishedHost',
-    options.publishedHost,
-    (host) =>
-      textFault(host) ??
-      (FIELD_FAULTS.address(joinHostPort(host, 1)) && 'must be an IP address or a host name, without a port'),
-  )
-  checkGiven('listPeriodMs', listPeriodMs, (ms) => numberFault(ms, 100, MAX_TIMER_MS))
-  checkGiven('leaseMs', leaseMs, (ms) => numberFault(ms, 100, MAX_TIMER_MS))
-  return { ...options, listPeriodMs, leaseMs }
-}
+export const resolveRegistrarOptions = (options: RegistrarOptions): ResolvedRegistrarOptions =>
+  readAll(OPTIONS, options)

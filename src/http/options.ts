@@ -1,8 +1,22 @@
 import { isIPv6 } from 'node:net'
+import {
+  readTable,
+  readAll,
+  defaultsOf,
+  rule,
+  ANY,
+  FLAG,
+  HOST,
+  POSITIVE,
+  whole,
+  refuseArgument,
+  type OptionTable,
+  type Resolved,
+} from '../base/option-table.ts'
 import { refusePlaceholder } from '../base/placeholders.ts'
 import { isLoopback } from '../base/this-host.ts'
 import type { Clock } from '../base/time/clock.ts'
-import { argumentError, checkOptions, isRecord, printValue, MAX_TIMER_MS } from '../base/validation.ts'
+import { argumentError, isRecord, printValue, MAX_TIMER_MS } from '../base/validation.ts'
 import { backgroundClock } from '../base/time/system.ts'
 
 /** Metrics as text. A `Registry` of prom-client fits. */
@@ -98,130 +112,106 @@ export interface HttpServerOptions extends HttpOptions {
   readonly maxConnectionsPerAddress?: number | undefined
 }
 
+/** The token syntax of RFC 6750, which every client can send. */
+export const TOKEN_SYNTAX = {
+  pattern: /^[\w.~+/-]+=*$/,
+  rule: 'must consist of A-Z a-z 0-9 - . _ ~ + / and may end with =',
+} as const
+
+const isMetricsSource = (metrics: unknown): boolean =>
+  isRecord(metrics) && typeof metrics['contentType'] === 'string' && typeof metrics['metrics'] === 'function'
+
+const METRICS = rule(
+  'must be a Registry from prom-client, a list of them, or false',
+  (value) => value === false || [value].flat().every(isMetricsSource),
+)
+
+const isHostName = (host: unknown): boolean =>
+  typeof host === 'string' && /^(?:\[[\da-f:.]+\]|[^\s:/?#@[\]]+)$/i.test(host)
+
+const HOSTS = rule(
+  'must be an array with at least one host name or address, each without a port',
+  (hosts) => Array.isArray(hosts) && hosts.length > 0 && hosts.every(isHostName),
+)
+
 /**
  * `maxBodyBytes` has room for a service with 16 KiB of metadata and its functions. The rate is far above what people and
  * agents need.
  */
-export const HTTP_DEFAULTS = {
-  allowAnyone: false,
-  page: true,
-  metrics: false,
-  maxBodyBytes: 65_536,
-  requestsPerSecond: 1_000,
-  maxStreams: 1_000,
-  maxRegistrations: 1_000,
-  heartbeatMs: 15_000,
-  maxBufferBytes: 1_048_576,
-} as const satisfies HttpOptions
+const OPTIONS = {
+  token: [ANY],
+  readToken: [ANY],
+  adminToken: [ANY],
+  allowAnyone: [FLAG, false],
+  page: [FLAG, true],
+  metrics: [METRICS, false],
+  hosts: [HOSTS],
+  maxBodyBytes: [whole(1), 65_536],
+  requestsPerSecond: [POSITIVE, 1_000],
+  maxStreams: [whole(0), 1_000],
+  maxStreamsPerAddress: [POSITIVE],
+  maxRegistrations: [whole(0), 1_000],
+  maxRegistrationsPerAddress: [POSITIVE],
+  heartbeatMs: [whole(1, MAX_TIMER_MS), 15_000],
+  maxBufferBytes: [whole(1), 1_048_576],
+  clock: [ANY],
+} as const satisfies OptionTable<HttpOptions>
 
 /** Loopback only, on a port that no other well-known program uses. */
-export const HTTP_SERVER_DEFAULTS = {
-  host: '127.0.0.1',
-  port: 7_780,
-  maxConnections: 2_000,
-} as const satisfies HttpServerOptions
+const SERVER_OPTIONS = {
+  host: [HOST, '127.0.0.1'],
+  port: [whole(0, 65_535), 7_780],
+  maxConnections: [whole(1), 2_000],
+  maxConnectionsPerAddress: [POSITIVE],
+} as const satisfies OptionTable<HttpServerOptions>
 
-export interface ResolvedHttpOptions {
-  readonly token: string | undefined
-  readonly readToken: string | undefined
-  readonly adminToken: string | undefined
-  readonly allowAnyone: boolean
+export const HTTP_DEFAULTS = defaultsOf(OPTIONS)
+
+export const HTTP_SERVER_DEFAULTS = defaultsOf(SERVER_OPTIONS)
+
+export interface ResolvedHttpOptions extends Omit<Resolved<HttpOptions, typeof OPTIONS>, 'metrics'> {
   /** The API has a server of its own. Without `readToken` and `allowAnyone`, that listens only on loopback, and reads need no token. */
   readonly isLocal: boolean
-  readonly page: boolean
   /** Empty: there is no such path. */
   readonly metrics: readonly MetricsSource[]
   /** In lower case. */
   readonly hosts: readonly string[]
-  readonly maxBodyBytes: number
-  readonly requestsPerSecond: number
-  readonly maxStreams: number
   readonly maxStreamsPerAddress: number
-  readonly maxRegistrations: number
   readonly maxRegistrationsPerAddress: number
-  readonly heartbeatMs: number
-  readonly maxBufferBytes: number
   readonly clock: Clock
 }
 
-export interface ListenOptions {
-  readonly host: string
-  readonly port: number
-  readonly maxConnections: number
+export interface ListenOptions extends Resolved<HttpServerOptions, typeof SERVER_OPTIONS> {
   readonly maxConnectionsPerAddress: number
 }
 
-/**
- * The part of a total that one remote address may use by default. A browser needs 6 connections, and a program a few. But
- * all programs of a machine share its address.
- */
-const ADDRESS_SHARE = 1 / 2
-
-const OPTIONS = [
-  ...Object.keys(HTTP_DEFAULTS),
-  'maxStreamsPerAddress',
-  'maxRegistrationsPerAddress',
-  'token',
-  'readToken',
-  'adminToken',
-  'hosts',
-  'clock',
-]
+/** One remote address may use half of a total. A browser needs only 6 connections, but all programs of a machine share its address. */
+const shareOf = (total: number): number => Math.max(1, Math.ceil(total / 2))
 
 /** Checks the options and fills in the defaults. Throws `ROLLCALL_INVALID_ARGUMENT`. */
-export function resolveHttpOptions(options: HttpOptions): ResolvedHttpOptions {
-  checkOptions(options, OPTIONS)
-  const { token, readToken, adminToken, hosts, clock = backgroundClock } = options
-  const { page = HTTP_DEFAULTS.page, metrics = HTTP_DEFAULTS.metrics } = options
-  const { allowAnyone = HTTP_DEFAULTS.allowAnyone } = options
-  checkToken('token', token)
-  checkToken('readToken', readToken)
-  checkToken('adminToken', adminToken)
-  if (adminToken !== undefined && [token, readToken].includes(adminToken)) {
-    throw argumentError('The option adminToken', '…', 'must differ from token and readToken')
+export function resolveHttpOptions(options: HttpOptions, table = OPTIONS): ResolvedHttpOptions {
+  const values = readAll(table, options)
+  const { token, readToken, adminToken, hosts, metrics } = values
+  for (const option of ['token', 'readToken', 'adminToken'] as const) checkToken(option, values[option])
+  if (adminToken !== undefined && [token, readToken].includes(adminToken))
+    throw refuseArgument('adminToken', '…', 'must differ from token and readToken')
+  if ('readToken' in options && readToken === undefined)
+    throw refuseArgument('readToken', readToken, 'set it to a token, or leave the option out')
+  if (readToken !== undefined && readToken === token)
+    throw refuseArgument('readToken', '…', 'must differ from token, or every reader could also write')
+  for (const host of hosts?.filter((each) => /[,;]|^\.|.\*|^\*[^.]/.test(each)) ?? []) {
+    const message = `${printValue(host)} in the option hosts matches no host. Each item must be one name, *.example.com or *`
+    process.emitWarning(message, { code: 'ROLLCALL_INVALID_OPTION' })
   }
-  if ('readToken' in options) checkReadToken(options)
-  checkBoolean('allowAnyone', allowAnyone)
-  checkBoolean('page', page)
-  const sources = metrics === false ? [] : [metrics].flat()
-  if (!sources.every(isMetricsSource)) {
-    throw argumentError(
-      'The option metrics',
-      metrics,
-      'must be a Registry from prom-client, a list of them, or false',
-    )
-  }
-  checkHosts(hosts)
-  const maxStreams = wholeNumber(options, 'maxStreams', 0)
-  const maxRegistrations = wholeNumber(options, 'maxRegistrations', 0)
   return {
-    token,
-    readToken,
-    adminToken,
-    allowAnyone,
+    ...values,
     isLocal: false,
-    page,
-    metrics: sources,
+    metrics: metrics === false ? [] : [metrics].flat(),
     // A website that reaches the API through DNS rebinding has no token.
     hosts: hosts?.map((host) => host.toLowerCase()) ?? (readToken === undefined ? [] : ['*']),
-    maxBodyBytes: wholeNumber(options, 'maxBodyBytes', 1),
-    requestsPerSecond: positiveNumber(
-      'requestsPerSecond',
-      options.requestsPerSecond ?? HTTP_DEFAULTS.requestsPerSecond,
-    ),
-    maxStreams,
-    maxStreamsPerAddress: positiveNumber(
-      'maxStreamsPerAddress',
-      options.maxStreamsPerAddress ?? shareOf(maxStreams),
-    ),
-    maxRegistrations,
-    maxRegistrationsPerAddress: positiveNumber(
-      'maxRegistrationsPerAddress',
-      options.maxRegistrationsPerAddress ?? shareOf(maxRegistrations),
-    ),
-    heartbeatMs: wholeNumber(options, 'heartbeatMs', 1, MAX_TIMER_MS),
-    maxBufferBytes: wholeNumber(options, 'maxBufferBytes', 1),
-    clock,
+    maxStreamsPerAddress: values.maxStreamsPerAddress ?? shareOf(values.maxStreams),
+    maxRegistrationsPerAddress: values.maxRegistrationsPerAddress ?? shareOf(values.maxRegistrations),
+    clock: values.clock ?? backgroundClock,
   }
 }
 
@@ -230,21 +220,13 @@ export function resolveServerOptions(options: HttpServerOptions): {
   readonly listen: ListenOptions
   readonly apiOptions: ResolvedHttpOptions
 } {
-  checkOptions(options, [...OPTIONS, ...Object.keys(HTTP_SERVER_DEFAULTS), 'maxConnectionsPerAddress'])
+  const resolved = resolveHttpOptions(options, { ...OPTIONS, ...SERVER_OPTIONS })
   const {
-    host = HTTP_SERVER_DEFAULTS.host,
-    port = HTTP_SERVER_DEFAULTS.port,
-    maxConnections = HTTP_SERVER_DEFAULTS.maxConnections,
+    host,
+    port,
+    maxConnections,
     maxConnectionsPerAddress = shareOf(maxConnections),
-    ...handlerOptions
-  } = options
-  if (typeof host !== 'string' || host === '') {
-    throw argumentError('The option host', host, 'must be an address or a host name')
-  }
-  checkWholeNumber('port', port, 0, 65_535)
-  checkWholeNumber('maxConnections', maxConnections, 1)
-  positiveNumber('maxConnectionsPerAddress', maxConnectionsPerAddress)
-  const resolved = resolveHttpOptions(handlerOptions)
+  } = readTable(SERVER_OPTIONS, options)
   if (resolved.readToken === undefined && !resolved.allowAnyone) checkIsLocal(host, options.hosts)
   return {
     listen: { host, port, maxConnections, maxConnectionsPerAddress },
@@ -266,41 +248,6 @@ function checkIsLocal(host: string, hosts: readonly string[] | undefined): void 
 const listensOnLoopback = (host: string): boolean =>
   isLoopback(isIPv6(host) ? host : (URL.parse(`http://${host}`)?.hostname ?? host))
 
-function checkBoolean(option: string, value: boolean): void {
-  if (typeof value !== 'boolean') throw argumentError(`The option ${option}`, value, 'must be true or false')
-}
-
-type WholeOption = 'maxBodyBytes' | 'maxStreams' | 'maxRegistrations' | 'heartbeatMs' | 'maxBufferBytes'
-
-function wholeNumber(options: HttpOptions, option: WholeOption, min: number, max?: number): number {
-  const value = options[option] ?? HTTP_DEFAULTS[option]
-  checkWholeNumber(option, value, min, max)
-  return value
-}
-
-function checkWholeNumber(option: string, value: number, min: number, max = Number.MAX_SAFE_INTEGER): void {
-  if (Number.isSafeInteger(value) && value >= min && value <= max) return
-  const range = max === Number.MAX_SAFE_INTEGER ? `at least ${min}` : `from ${min} to ${max}`
-  throw argumentError(`The option ${option}`, value, `must be a whole number, ${range}`)
-}
-
-/** Accepts `Infinity`, which turns a limit off. */
-function positiveNumber(option: string, value: number): number {
-  if (typeof value === 'number' && value > 0) return value
-  throw argumentError(`The option ${option}`, value, 'must be a number above 0')
-}
-
-const shareOf = (total: number): number => Math.max(1, Math.ceil(total * ADDRESS_SHARE))
-
-const isMetricsSource = (metrics: unknown): boolean =>
-  isRecord(metrics) && typeof metrics['contentType'] === 'string' && typeof metrics['metrics'] === 'function'
-
-/** The token syntax of RFC 6750, which every client can send. */
-export const TOKEN_SYNTAX = {
-  pattern: /^[\w.~+/-]+=*$/,
-  rule: 'must consist of A-Z a-z 0-9 - . _ ~ + / and may end with =',
-} as const
-
 /** The message never contains the token. */
 function checkToken(option: string, token: string | undefined): void {
   if (token === undefined) return
@@ -311,35 +258,4 @@ function checkToken(option: string, token: string | undefined): void {
   const shown = typeof token === 'string' && token !== '' ? '…' : token
   const space = typeof token === 'string' && /\s/.test(token) ? 'has white space or a line break, but ' : ''
   throw argumentError(`The option ${option}`, shown, `${space}${TOKEN_SYNTAX.rule}`)
-}
-
-function checkReadToken({ token, readToken }: HttpOptions): void {
-  if (readToken === undefined) {
-    throw argumentError('The option readToken', readToken, 'set it to a token, or leave the option out')
-  }
-  if (readToken === token) {
-    throw argumentError(
-      'The option readToken',
-      '…',
-      'must differ from token, or every reader could also write',
-    )
-  }
-}
-
-function checkHosts(hosts: readonly string[] | undefined): void {
-  if (hosts === undefined) return
-  const isName = (host: unknown): boolean =>
-    typeof host === 'string' && /^(?:\[[\da-f:.]+\]|[^\s:/?#@[\]]+)$/i.test(host)
-  if (!Array.isArray(hosts) || hosts.length === 0 || !hosts.every(isName)) {
-    throw argumentError(
-      'The option hosts',
-      hosts,
-      'must be an array with at least one host name or address, each without a port',
-    )
-  }
-  for (const host of hosts as readonly string[]) {
-    if (!/[,;]|^\.|.\*|^\*[^.]/.test(host)) continue
-    const message = `${printValue(host)} in the option hosts matches no host. Each item must be one name, *.example.com or *`
-    process.emitWarning(message, { code: 'ROLLCALL_INVALID_OPTION' })
-  }
 }

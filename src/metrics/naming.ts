@@ -1,4 +1,4 @@
-import { argumentError } from '../base/validation.ts'
+import { defaultsOf, matching, whole, type OptionTable, type Resolved } from '../base/option-table.ts'
 
 /** Options for the names and labels of the metrics. */
 export interface NamingOptions {
@@ -11,32 +11,18 @@ export interface NamingOptions {
   readonly maxServices?: number | undefined
 }
 
-/** `NamingOptions`, checked, with every default filled in. */
-export interface Naming {
-  readonly prefix: string
-  readonly maxServices: number
-}
-
 /** 100 services make 500 time series, which is few for one Prometheus target. */
-export const METRICS_DEFAULTS = {
-  prefix: 'rollcall_',
-  maxServices: 100,
-} as const satisfies NamingOptions
-
-/** Checks the values and fills in the defaults. Throws `ROLLCALL_INVALID_ARGUMENT`. */
-export function resolveNaming({
-  prefix = METRICS_DEFAULTS.prefix,
-  maxServices = METRICS_DEFAULTS.maxServices,
-}: NamingOptions): Naming {
-  if (typeof prefix !== 'string' || !/^[a-zA-Z_:][a-zA-Z0-9_:]*$/.test(prefix)) {
-    throw argumentError(
-      'The option prefix',
-      prefix,
+export const NAMING_OPTIONS = {
+  prefix: [
+    matching(
+      /^[a-zA-Z_:][a-zA-Z0-9_:]*$/,
       'must be a valid start of a Prometheus metric name: letters, digits, _ and :, not a digit first',
-    )
-  }
-  if (!Number.isSafeInteger(maxServices) || maxServices < 0) {
-    throw argumentError('The option maxServices', maxServices, 'must be a whole number, at least 0')
-  }
-  return { prefix, maxServices }
-}
+    ),
+    'rollcall_',
+  ],
+  maxServices: [whole(0), 100],
+} as const satisfies OptionTable<NamingOptions>
+
+export const METRICS_DEFAULTS = defaultsOf(NAMING_OPTIONS)
+
+export type Naming = Resolved<NamingOptions, typeof NAMING_OPTIONS>

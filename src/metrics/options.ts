@@ -1,7 +1,8 @@
 import { register as globalRegister } from 'prom-client'
 import type { Registry, RegistryContentType } from 'prom-client'
-import { argumentError, checkOptions } from '../base/validation.ts'
-import { resolveNaming, type Naming, type NamingOptions } from './naming.ts'
+import { hasMethods } from '../base/validation.ts'
+import { readAll, rule } from '../base/option-table.ts'
+import { NAMING_OPTIONS, type Naming, type NamingOptions } from './naming.ts'
 
 /** In the format of Prometheus, or in OpenMetrics, which has exemplars. */
 type Register = Registry<RegistryContentType>
@@ -15,23 +16,11 @@ export interface ResolvedMetricsOptions extends Naming {
   readonly register: Register
 }
 
-/** Checks the options and fills in the defaults. Throws `ROLLCALL_INVALID_ARGUMENT`. */
-export function resolveMetricsOptions(options: MetricsOptions): ResolvedMetricsOptions {
-  checkOptions(options, ['register', 'prefix', 'maxServices'])
-  const { register = globalRegister } = options
-  if (!isRegister(register)) {
-    throw argumentError('The option register', register, 'must be a Registry from prom-client')
-  }
-  return { register, ...resolveNaming(options) }
-}
-
 /** Checks the methods, not the class: the program may use another copy of prom-client. */
-function isRegister(register: unknown): boolean {
-  return (
-    typeof register === 'object' &&
-    register !== null &&
-    ['registerMetric', 'removeSingleMetric', 'getSingleMetric'].every(
-      (method) => typeof Reflect.get(register, method) === 'function',
-    )
-  )
-}
+const REGISTER = rule('must be a Registry from prom-client', (value) =>
+  hasMethods(value, ['registerMetric', 'removeSingleMetric', 'getSingleMetric']),
+)
+
+/** Checks the options and fills in the defaults. Throws `ROLLCALL_INVALID_ARGUMENT`. */
+export const resolveMetricsOptions = (options: MetricsOptions): ResolvedMetricsOptions =>
+  readAll({ register: [REGISTER, globalRegister], ...NAMING_OPTIONS }, options)

@@ -1,12 +1,11 @@
-import { isAbortSignal } from '../base/realms.ts'
+import { readSettings, FLAG, SIGNAL, between, whole } from '../base/option-table.ts'
 import { setDeadline } from '../base/time/deadline.ts'
 import { backgroundClock } from '../base/time/system.ts'
-import { argumentError, checkOption, checkOptions, hasMethods } from '../base/validation.ts'
+import { argumentError, hasMethods } from '../base/validation.ts'
 import { follow } from '../tracker/monitors/follow.ts'
 import { endingWith } from '../tracker/monitors/listeners.ts'
 import { monitorOf } from '../tracker/monitors/monitor-of.ts'
 import { LoadTime, LONG_BYTES } from './load-time.ts'
-import { checkDuration } from './options.ts'
 
 /** What `guardSocket` uses of a socket of the package `ws`. */
 export interface GuardedSocket {
@@ -44,6 +43,13 @@ const BYTES_PER_PING = 32 * 1024
 /** A pong repeats the data of its ping. The prefix tells our pings from those of the program. */
 const PING_PREFIX = 'rollcall '
 
+const OPTIONS = {
+  pingPeriodMs: [between(1), 15_000],
+  maxBufferedBytes: [whole(0), 4 * 1024 * 1024],
+  heartbeat: [FLAG, true],
+  until: [SIGNAL],
+} as const
+
 /**
  * Ends a socket of `ws` that has an error, answers no ping, or reads too slowly. Call it once for each socket. Returns a
  * listener for `subscribe` and `subscribeCount`, which sends the messages. Each subscription with this listener ends with
@@ -66,13 +72,7 @@ export function guardSocket(
   if (!hasMethods(socket, ['send', 'ping', 'terminate', 'on'])) {
     throw argumentError('The socket', socket, 'must be a socket of the package ws')
   }
-  checkOptions(options, ['pingPeriodMs', 'maxBufferedBytes', 'heartbeat', 'until'])
-  const { pingPeriodMs = 15_000, maxBufferedBytes = 4 * 1024 * 1024, heartbeat = true, until } = options
-  checkDuration('pingPeriodMs', pingPeriodMs, 1)
-  const isSize = Number.isSafeInteger(maxBufferedBytes) && maxBufferedBytes >= 0
-  checkOption(isSize, 'maxBufferedBytes', maxBufferedBytes, 'must be an integer of at least 0')
-  checkOption(typeof heartbeat === 'boolean', 'heartbeat', heartbeat, 'must be true or false')
-  checkOption(until === undefined || isAbortSignal(until), 'until', until, 'must be an AbortSignal')
+  const { pingPeriodMs, maxBufferedBytes, heartbeat, until } = readSettings(OPTIONS, options)
   if (until !== undefined && !hasMethods(socket, ['close']))
     throw argumentError('The socket', socket, 'must have the method close for the option until')
 

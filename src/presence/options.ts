@@ -1,4 +1,11 @@
-import { checkOption, checkOptions, MAX_TIMER_MS } from '../base/validation.ts'
+import {
+  readSettings,
+  defaultsOf,
+  FUNCTION,
+  between,
+  type OptionTable,
+  type Resolved,
+} from '../base/option-table.ts'
 import type { PresenceKey, PresenceMeta, PresenceState } from './types.ts'
 
 type FieldsByKey =
@@ -34,32 +41,17 @@ export interface PresenceOptions {
   readonly graceMs?: number | undefined
 }
 
-export const PRESENCE_DEFAULTS = { fetchTimeoutMs: 5_000, graceMs: 5_000 } as const satisfies PresenceOptions
+const OPTIONS = {
+  fetch: [FUNCTION],
+  fetchTimeoutMs: [between(1), 5_000],
+  graceMs: [between(0), 5_000],
+  show: [FUNCTION],
+} as const satisfies OptionTable<PresenceOptions>
 
-export interface ResolvedPresenceOptions {
-  readonly show: PresenceShow | undefined
-  readonly fetch: PresenceFetch | undefined
-  readonly fetchTimeoutMs: number
-  readonly graceMs: number
-}
+export const PRESENCE_DEFAULTS = defaultsOf(OPTIONS)
+
+export type ResolvedPresenceOptions = Resolved<PresenceOptions, typeof OPTIONS>
 
 /** Throws `ROLLCALL_INVALID_OPTION` for a wrong value, and `ROLLCALL_INVALID_ARGUMENT` for an unknown option. */
-export function resolvePresenceOptions(options: PresenceOptions): ResolvedPresenceOptions {
-  checkOptions(options, ['fetch', 'fetchTimeoutMs', 'graceMs', 'show'])
-  const {
-    show,
-    fetch,
-    fetchTimeoutMs = PRESENCE_DEFAULTS.fetchTimeoutMs,
-    graceMs = PRESENCE_DEFAULTS.graceMs,
-  } = options
-  checkOption(fetch === undefined || typeof fetch === 'function', 'fetch', fetch, 'must be a function')
-  checkOption(show === undefined || typeof show === 'function', 'show', show, 'must be a function')
-  checkDuration('fetchTimeoutMs', fetchTimeoutMs, 1)
-  checkDuration('graceMs', graceMs, 0)
-  return { show, fetch, fetchTimeoutMs, graceMs }
-}
-
-export function checkDuration(option: string, ms: number, least: number): void {
-  const isInRange = Number.isFinite(ms) && ms >= least && ms <= MAX_TIMER_MS
-  checkOption(isInRange, option, ms, `must be a number from ${least} to ${MAX_TIMER_MS}`)
-}
+export const resolvePresenceOptions = (options: PresenceOptions): ResolvedPresenceOptions =>
+  readSettings(OPTIONS, options)

@@ -1,4 +1,11 @@
-import { checkOption, checkOptions } from '../base/validation.ts'
+import {
+  readSettings,
+  defaultsOf,
+  FLAG,
+  whole,
+  type OptionTable,
+  type Resolved,
+} from '../base/option-table.ts'
 import { labelFault } from '../core/name.ts'
 
 export interface PubSubOptions {
@@ -17,33 +24,17 @@ export interface PubSubOptions {
   readonly maxQueueBytes?: number | undefined
 }
 
-export const PUBSUB_DEFAULTS = {
-  name: 'default',
-  publishOnly: false as boolean,
-  subscribedOnly: false as boolean,
-  maxQueueBytes: 32 * 1024 * 1024,
-} as const satisfies PubSubOptions
+const OPTIONS = {
+  name: [(name: string) => labelFault(name, 64), 'default'],
+  publishOnly: [FLAG, false as boolean],
+  subscribedOnly: [FLAG, false as boolean],
+  maxQueueBytes: [whole(1), 32 * 1024 * 1024],
+} as const satisfies OptionTable<PubSubOptions>
 
-export type ResolvedPubSubOptions = {
-  readonly [Key in keyof PubSubOptions]-?: NonNullable<PubSubOptions[Key]>
-}
+export const PUBSUB_DEFAULTS = defaultsOf(OPTIONS)
 
-const MAX_NAME_BYTES = 64
+export type ResolvedPubSubOptions = Resolved<PubSubOptions, typeof OPTIONS>
 
 /** Throws `ROLLCALL_INVALID_OPTION` for a wrong value, and `ROLLCALL_INVALID_ARGUMENT` for an unknown option. */
-export function resolvePubSubOptions(options: PubSubOptions): ResolvedPubSubOptions {
-  checkOptions(options, Object.keys(PUBSUB_DEFAULTS))
-  const {
-    name = PUBSUB_DEFAULTS.name,
-    publishOnly = PUBSUB_DEFAULTS.publishOnly,
-    subscribedOnly = PUBSUB_DEFAULTS.subscribedOnly,
-    maxQueueBytes = PUBSUB_DEFAULTS.maxQueueBytes,
-  } = options
-  const fault = labelFault(name, MAX_NAME_BYTES)
-  checkOption(fault === undefined, 'name', name, fault ?? '')
-  checkOption(typeof publishOnly === 'boolean', 'publishOnly', publishOnly, 'must be true or false')
-  checkOption(typeof subscribedOnly === 'boolean', 'subscribedOnly', subscribedOnly, 'must be true or false')
-  const isSize = Number.isSafeInteger(maxQueueBytes) && maxQueueBytes > 0
-  checkOption(isSize, 'maxQueueBytes', maxQueueBytes, 'must be an integer of at least 1')
-  return { name, publishOnly, subscribedOnly, maxQueueBytes }
-}
+export const resolvePubSubOptions = (options: PubSubOptions): ResolvedPubSubOptions =>
+  readSettings(OPTIONS, options)

@@ -1,4 +1,18 @@
-import { checkOption, checkOptions, MAX_TIMER_MS } from '../base/validation.ts'
+import {
+  readTable,
+  defaultsOf,
+  rule,
+  ANY,
+  FLAG,
+  FUNCTION,
+  FINITE,
+  among,
+  between,
+  whole,
+  orInfinity,
+  type OptionTable,
+} from '../base/option-table.ts'
+import { checkOption, checkOptions, optionError } from '../base/validation.ts'
 import { checkLogger } from '../tracker/log/logger.ts'
 import type { TrackerOptions } from '../tracker/options.ts'
 import type { Clock, Random } from '../base/time/clock.ts'
@@ -8,7 +22,6 @@ import type { OutlierRules } from './balance/outlier.ts'
 import { Requirements, type Compat } from './versions/requirement.ts'
 import { RegistryLog } from './observers/registry-log.ts'
 import { STALE_POLICIES, type QueryContext } from './lookup/query.ts'
-import { numberFault } from './definition/validation.ts'
 import type { Authorize, Logger } from './api/types.ts'
 import type { PrereleasePolicy, StalePolicy } from './api/lookups.ts'
 
@@ -86,17 +99,25 @@ export interface RegistryOptions extends TrackerOptions, RegistryBehaviour {}
  * (`consecutive_5xx`). gRPC's connections back off from 1 s to 120 s. `maxStaleMs` is twice the default `downPeriodMs`, enough for a
  * short network split to heal.
  */
-export const REGISTRY_DEFAULTS = {
-  compat: 'semver',
-  prerelease: undefined,
-  safeRollouts: undefined,
-  outlierErrors: 5,
-  outlierBackoffMs: 1_000,
-  maxOutlierBackoffMs: 120_000,
-  stale: 'fail-closed',
-  maxStaleMs: 60_000,
-  maxJournalBytes: 4_194_304,
-} as const satisfies RegistryBehaviour
+const OPTIONS = {
+  compat: [ANY, 'semver'],
+  prerelease: [
+    rule("must be 'include' or 'exclude'", (value) => value === 'include' || value === 'exclude'),
+    undefined,
+  ],
+  safeRollouts: [FLAG, undefined],
+  outlierErrors: [orInfinity(whole(1)), 5],
+  outlierBackoffMs: [FINITE, 1_000],
+  maxOutlierBackoffMs: [FINITE, 120_000],
+  stale: [among(...STALE_POLICIES), 'fail-closed'],
+  maxStaleMs: [between(1), 60_000],
+  maxJournalBytes: [whole(0), 4_194_304],
+  authorize: [FUNCTION],
+  administrators: [ANY],
+  logger: [ANY],
+} as const satisfies OptionTable<RegistryBehaviour>
+
+export const REGISTRY_DEFAULTS = defaultsOf(OPTIONS)
 
 /** The registry's own options, checked, with every default filled in. */
 export interface ResolvedRegistryBehaviour {
@@ -115,65 +136,22 @@ export interface ResolvedRegistryBehaviour {
  * Separates the options of the registry, checked and with all defaults, from those of its tracker.
  * Throws `ROLLCALL_INVALID_OPTION`.
  */
-export function splitRegistryOptions({
-  logger,
-  authorize,
-  administrators = [],
-  compat = REGISTRY_DEFAULTS.compat,
-  prerelease,
-  safeRollouts,
-  outlierErrors = REGISTRY_DEFAULTS.outlierErrors,
-  outlierBackoffMs = REGISTRY_DEFAULTS.outlierBackoffMs,
-  maxOutlierBackoffMs = REGISTRY_DEFAULTS.maxOutlierBackoffMs,
-  stale = REGISTRY_DEFAULTS.stale,
-  maxStaleMs = REGISTRY_DEFAULTS.maxStaleMs,
-  maxJournalBytes = REGISTRY_DEFAULTS.maxJournalBytes,
-  ...trackerOptions
-}: RegistryOptions): {
+export function splitRegistryOptions(options: RegistryOptions): {
   readonly behaviour: ResolvedRegistryBehaviour
   readonly trackerOptions: TrackerOptions
 } {
+  const { logger, authorize, administrators = [], prerelease, safeRollouts } = options
+  const { compat, stale, maxStaleMs, maxJournalBytes, ...values } = readTable(OPTIONS, options, optionError)
+  const { outlierErrors, outlierBackoffMs, maxOutlierBackoffMs } = values
   checkLogger(logger)
-  checkAuthorize(authorize)
-  checkOption(
-    [true, false, undefined].includes(safeRollouts),
-    'safeRollouts',
-    safeRollouts,
-    'must be true or false',
-  )
-  checkOption(
-    ['include', 'exclude', undefined].includes(prerelease),
-    'prerelease',
-    prerelease,
-    "must be 'include' or 'exclude'",
-  )
-  checkOption(
-    outlierErrors === Infinity || (Number.isSafeInteger(outlierErrors) && outlierErrors >= 1),
-    'outlierErrors',
-    outlierErrors,
-    'must be a whole number, at least 1, or Infinity',
-  )
-  checkOption(
-    Number.isFinite(outlierBackoffMs) && outlierBackoffMs > 0,
-    'outlierBackoffMs',
-    outlierBackoffMs,
-    'must be a number above 0',
-  )
-  checkOption(
-    Number.isFinite(maxOutlierBackoffMs) && maxOutlierBackoffMs >= outlierBackoffMs,
-    'maxOutlierBackoffMs',
-    maxOutlierBackoffMs,
-    `must be a number, at least outlierBackoffMs (${outlierBackoffMs})`,
-  )
-  checkOption(STALE_POLICIES.includes(stale), 'stale', stale, `must be one of ${STALE_POLICIES.join(', ')}`)
-  const fault = numberFault(maxStaleMs, 1, MAX_TIMER_MS)
-  checkOption(fault === undefined, 'maxStaleMs', maxStaleMs, fault ?? '')
-  checkOption(
-    Number.isSafeInteger(maxJournalBytes) && maxJournalBytes >= 0,
-    'maxJournalBytes',
-    maxJournalBytes,
-    'must be a whole number, at least 0',
-  )
+  if (maxOutlierBackoffMs < outlierBackoffMs)
+    throw optionError(
+      'maxOutlierBackoffMs',
+      maxOutlierBackoffMs,
+      `must be a number, at least outlierBackoffMs (${outlierBackoffMs})`,
+    )
+  const trackerOptions = { ...options }
+  for (const option of Object.keys(OPTIONS)) Reflect.deleteProperty(trackerOptions, option)
   const { zone, clock = systemClock, random = systemRandom } = trackerOptions
   const behaviour = {
     log: new RegistryLog(logger, clock),
@@ -197,7 +175,7 @@ export function splitReloadOptions(changes: ReloadOptions): {
 } {
   checkOptions(changes, ['secret', 'allow', 'authorize', 'administrators'])
   const { authorize, administrators, ...access } = changes
-  checkAuthorize(authorize)
+  readTable(OPTIONS, { authorize } as RegistryBehaviour, optionError)
   const listed = administrators === undefined ? undefined : readAdministrators(administrators)
   return { authorize, administrators: listed, access }
 }
@@ -212,9 +190,4 @@ function readAdministrators(ids: readonly string[]): ReadonlySet<string> {
       'must be a list of node ids',
     )
   return new Set(ids)
-}
-
-function checkAuthorize(authorize: unknown): void {
-  const isValid = authorize === undefined || typeof authorize === 'function'
-  checkOption(isValid, 'authorize', authorize, 'must be a function')
 }

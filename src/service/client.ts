@@ -1,10 +1,10 @@
+import { readTable, ANY, FLAG, matching, whole, orInfinity, type OptionTable } from '../base/option-table.ts'
 import { RollcallError, toError } from '../base/errors.ts'
 import { createServiceFetch, type ServiceRequestInit } from '../calls/http/fetch.ts'
 import { CALLER_FIELDS, REQUEST_FIELDS } from '../calls/http/options.ts'
 import type { CallerOptions, FetchOptions, RequestOptions } from '../calls/http/options.ts'
 import { isRequest, urlOf } from '../calls/http/request-fields.ts'
 import { ServiceOrigins } from '../calls/http/service-origins.ts'
-import { checkGiven, flagFault } from '../base/checks.ts'
 import { argumentError, checkOptions } from '../base/validation.ts'
 import type { ServiceDefinition, ServiceSpec } from '../registry/api/types.ts'
 import { defineService } from '../registry/definition/definition.ts'
@@ -45,6 +45,13 @@ export interface ServiceClient<Service = string> {
 
 const MAX_WAITING = 1_000
 
+const OPTIONS = {
+  matchFunction: [FLAG, true],
+  maxWaiting: [orInfinity(whole(0)), MAX_WAITING],
+  basePath: [matching(/^(?:\/[^\s?#]*)?$/, 'must be a path that begins with /, without a query'), ''],
+  headers: [ANY],
+} as const satisfies OptionTable<ClientOptions>
+
 /**
  * Creates a `fetch` for one service. Each attempt chooses an instance, as with `createFetch`. It never sends to another host: a
  * redirect that leaves the service fails the call, unless the call has `redirect: 'manual'`.
@@ -70,27 +77,9 @@ export function createClient(
   options: ClientOptions = {},
 ): ServiceClient & AsyncDisposable {
   const service = defineService(definition)
-  checkOptions(options, [
-    ...REQUEST_FIELDS,
-    ...CALLER_FIELDS,
-    'fetch',
-    'matchFunction',
-    'maxWaiting',
-    'basePath',
-    'headers',
-  ])
-  const { matchFunction = true, maxWaiting = MAX_WAITING, basePath = '', headers, ...defaults } = options
-  checkGiven('matchFunction', matchFunction, flagFault)
-  checkGiven('maxWaiting', maxWaiting, (count) =>
-    count === Infinity || (Number.isInteger(count) && count >= 0)
-      ? undefined
-      : 'must be a whole number, 0 or more',
-  )
-  checkGiven('basePath', basePath, (path) =>
-    typeof path === 'string' && /^(?:\/[^\s?#]*)?$/.test(path)
-      ? undefined
-      : 'must be a path that begins with /, without a query',
-  )
+  checkOptions(options, [...REQUEST_FIELDS, ...CALLER_FIELDS, 'fetch', ...Object.keys(OPTIONS)])
+  const { matchFunction, maxWaiting, basePath, headers } = readTable(OPTIONS, options)
+  const defaults = Object.fromEntries(Object.entries(options).filter(([option]) => !(option in OPTIONS)))
   const defaultHeaders = headers === undefined ? undefined : readHeaders(headers)
   const one = { service, matchFunction, maxWaiting, basePath: basePath.replace(/\/$/, '') }
   const { fetch, callService } = createServiceFetch(registry, defaults, one)

@@ -1,13 +1,19 @@
 import type { IncomingMessage } from 'node:http'
-import { argumentError, checkOptions, MAX_TIMER_MS, printValue } from '../base/validation.ts'
-import type { HealthOptions } from '../registry/health/types.ts'
-import { checkGiven, flagFault } from '../base/checks.ts'
-import { numberFault } from '../registry/definition/validation.ts'
 import {
-  readObservation,
-  WHEN_READY_FIELDS,
-  type WhenReadyOptions,
-} from '../registry/registration/observation.ts'
+  readAll,
+  ANY,
+  FLAG,
+  FUNCTION,
+  HOST,
+  between,
+  whole,
+  orInfinity,
+  refuseArgument,
+  type OptionTable,
+} from '../base/option-table.ts'
+import { MAX_TIMER_MS, printValue } from '../base/validation.ts'
+import type { HealthOptions } from '../registry/health/types.ts'
+import { WHEN_READY_OPTIONS, type WhenReadyOptions } from '../registry/registration/observation.ts'
 import { sourceError, variableSource } from '../node/settings/text-file.ts'
 import { unquote } from '../node/settings/values.ts'
 import { PROBE_PATHS } from './own-server.ts'
@@ -65,52 +71,32 @@ export interface ResolvedServeOptions extends Pick<ServeOptions, 'host' | 'onErr
 const OWN_SERVER_FIELDS = ['port', 'host', 'probeRoutes', 'onError'] as const
 const MAX_PORT = 65_535
 
+const OPTIONS = {
+  port: [whole(0, MAX_PORT)],
+  host: [HOST],
+  probeRoutes: [FLAG],
+  onError: [FUNCTION],
+  ...WHEN_READY_OPTIONS,
+  health: [ANY],
+  notify: [FLAG, true],
+  aloneMs: [orInfinity(between(0))],
+} as const satisfies OptionTable<ServeOptions>
+
 /** Throws `ROLLCALL_INVALID_ARGUMENT`, or `ROLLCALL_INVALID_OPTION` for a variable. */
 export function resolveServeOptions(options: ServeOptions, hasOwnServer: boolean): ResolvedServeOptions {
-  checkOptions(options, [...OWN_SERVER_FIELDS, ...WHEN_READY_FIELDS, 'health', 'notify', 'aloneMs'])
+  const values = readAll(OPTIONS, options)
   const needless = hasOwnServer ? undefined : OWN_SERVER_FIELDS.find((field) => options[field] !== undefined)
   if (needless !== undefined)
-    throw argumentError(
-      `The option ${needless}`,
-      options[needless],
-      'must be left out for a server that listens already',
-    )
+    throw refuseArgument(needless, options[needless], 'must be left out for a server that listens already')
   const {
     port = hasOwnServer ? numberIn('PORT', MAX_PORT) : 0,
-    observeMs = numberIn('ROLLCALL_OBSERVE_MS', MAX_TIMER_MS),
     probeRoutes = hasOwnServer,
-    notify = true,
-    host,
-    onError,
-    health,
-    aloneMs,
     maxErrorRate,
     probePaths,
-  } = options
-  checkGiven('port', port, (value) =>
-    Number.isInteger(value) && value >= 0 && value <= MAX_PORT
-      ? undefined
-      : `must be a whole number from 0 to ${MAX_PORT}`,
-  )
-  checkGiven('host', host, (value) =>
-    typeof value === 'string' && value !== '' ? undefined : 'must be a name or an IP address',
-  )
-  checkGiven('probeRoutes', probeRoutes, flagFault)
-  checkGiven('onError', onError, (value) => (typeof value === 'function' ? undefined : 'must be a function'))
-  checkGiven('notify', notify, flagFault)
-  checkGiven('aloneMs', aloneMs, (ms) => (ms === Infinity ? undefined : numberFault(ms, 0, MAX_TIMER_MS)))
-  readObservation({ observeMs, maxErrorRate, probePaths })
+  } = values
+  const { observeMs = numberIn('ROLLCALL_OBSERVE_MS', MAX_TIMER_MS) } = options
   const paths = probeRoutes && probePaths !== undefined ? [...probePaths, ...PROBE_PATHS] : probePaths
-  return {
-    port,
-    host,
-    probeRoutes,
-    onError,
-    health,
-    notify,
-    aloneMs,
-    observation: { observeMs, maxErrorRate, probePaths: paths },
-  }
+  return { ...values, port, probeRoutes, observation: { observeMs, maxErrorRate, probePaths: paths } }
 }
 
 /** 0 if the variable is not set, or is empty. */

@@ -1,4 +1,5 @@
 import { getHeapStatistics } from 'node:v8'
+import { defaultsOf, rule, period, whole, type OptionTable, readTable } from '../base/option-table.ts'
 import { labelFault, nameFault } from '../core/name.ts'
 import { DEFAULT_LOG_LIMIT } from '../core/write-log.ts'
 import { scaleOf } from '../core/scale.ts'
@@ -7,7 +8,7 @@ import type { Clock, Random } from '../base/time/clock.ts'
 import type { Transport } from './ports.ts'
 import { systemClock, systemRandom } from '../base/time/system.ts'
 import { mostEntries } from './trust/entry-kinds.ts'
-import { checkOption, CLOCK_METHODS, hasMethods, isRecord, MAX_TIMER_MS } from '../base/validation.ts'
+import { checkOption, CLOCK_METHODS, hasMethods, isRecord, optionError } from '../base/validation.ts'
 
 /** Options of a tracker. Only `transport` is required. */
 export interface TrackerOptions {
@@ -128,6 +129,33 @@ export interface TrackerOptions {
   readonly random?: Random
 }
 
+/** A beat promises the time of the next one. Peers reject promises above this limit. */
+const MAX_BROADCAST_PERIOD_MS = WIRE_LIMITS.maxPromiseMs
+
+const DEFAULT_NAME_LENGTH = 8
+
+/** The topic `$node` (5 bytes) and a default name (8) must fit. */
+const MIN_KEY_BYTES = DEFAULT_NAME_LENGTH
+/** A heartbeat must fit. With its signature it has up to 149 bytes. */
+const MIN_FRAME_BYTES = 256
+
+const TRANSPORT_METHODS = [
+  'start',
+  'publish',
+  'flush',
+  'open',
+  'neighbours',
+  'addresses',
+  'learn',
+  'forget',
+  'allows',
+  'sign',
+  'verify',
+  'checkAlive',
+  'hangUp',
+  'stop',
+] as const satisfies readonly (keyof Transport)[]
+
 /**
  * Where the defaults come from:
  * - Broadcast, silence and purge (1.5 s, 10 periods, 30 s, 20 min): Phoenix.Tracker.
@@ -138,31 +166,35 @@ export interface TrackerOptions {
  * - `maxReplicaBytes`: a quarter of a heap of 2 GB, and room for a million small entries.
  * - Other sizes: see `WIRE_LIMITS`.
  */
-export const TRACKER_DEFAULTS = {
-  broadcastPeriodMs: 1_500,
-  flush: 'period',
-  flushIntervalMs: 20,
-  maxSilentPeriods: 10,
-  downPeriodMs: 30_000,
-  permdownPeriodMs: 1_200_000,
-  probePeriodMs: 1_000,
-  probeTimeoutMs: 1_000,
-  flapLimit: 5,
-  flapWindowMs: 60_000,
-  syncPeriodMs: 30_000,
-  syncTimeoutMs: 10_000,
-  maxConcurrentSyncs: 4,
-  leaveTimeoutMs: 1_000,
-  maxEntriesPerNode: 250_000,
-  maxWritesPerSecond: 50_000,
-  maxNodes: 10_000,
-  maxReplicaBytes: 512 * 1024 * 1024,
-  maxMetaBytes: WIRE_LIMITS.maxMetaBytes,
-  maxKeyBytes: WIRE_LIMITS.maxKeyBytes,
-  maxFrameBytes: WIRE_LIMITS.maxFrameBytes,
-  maxSyncChunkBytes: WIRE_LIMITS.maxChunkBytes,
-  maxLogWrites: DEFAULT_LOG_LIMIT,
-} as const satisfies Omit<Required<TrackerOptions>, 'transport' | 'name' | 'zone' | 'clock' | 'random'>
+const OPTIONS = {
+  broadcastPeriodMs: [period(MAX_BROADCAST_PERIOD_MS), 1_500],
+  flush: [rule("must be 'period' or 'eager'", (flush) => flush === 'period' || flush === 'eager'), 'period'],
+  flushIntervalMs: [period(), 20],
+  maxSilentPeriods: [whole(1), 10],
+  downPeriodMs: [period(), 30_000],
+  permdownPeriodMs: [period(), 1_200_000],
+  probePeriodMs: [period(), 1_000],
+  probeTimeoutMs: [period(), 1_000],
+  flapLimit: [whole(1), 5],
+  flapWindowMs: [period(), 60_000],
+  syncPeriodMs: [period(), 30_000],
+  syncTimeoutMs: [period(), 10_000],
+  maxConcurrentSyncs: [whole(1), 4],
+  leaveTimeoutMs: [period(), 1_000],
+  maxEntriesPerNode: [whole(1), 250_000],
+  maxWritesPerSecond: [whole(1), 50_000],
+  maxNodes: [whole(1), 10_000],
+  maxReplicaBytes: [whole(1), 512 * 1024 * 1024],
+  maxMetaBytes: [whole(1), WIRE_LIMITS.maxMetaBytes],
+  maxKeyBytes: [whole(MIN_KEY_BYTES), WIRE_LIMITS.maxKeyBytes],
+  maxFrameBytes: [whole(MIN_FRAME_BYTES), WIRE_LIMITS.maxFrameBytes],
+  maxSyncChunkBytes: [whole(1), WIRE_LIMITS.maxChunkBytes],
+  maxLogWrites: [whole(1), DEFAULT_LOG_LIMIT],
+  clock: [rule('must be a Clock', (clock) => hasMethods(clock, CLOCK_METHODS))],
+  random: [rule('must be a Random', (random) => hasMethods(random, ['next']))],
+} as const satisfies OptionTable<TrackerOptions>
+
+export const TRACKER_DEFAULTS = defaultsOf(OPTIONS)
 
 /** All options with their values. */
 export type ResolvedTrackerOptions = Required<Omit<TrackerOptions, 'name' | 'zone'>> & {
@@ -191,26 +223,21 @@ export function resolveTrackerOptions(options: TrackerOptions & PaceMark): Resol
     'must be a Transport',
   )
   const resolved: ResolvedTrackerOptions & PaceMark = {
-    ...TRACKER_DEFAULTS,
-    clock: systemClock,
-    random: systemRandom,
+    ...options,
+    ...readTable(OPTIONS, options, optionError),
+    clock: options.clock ?? systemClock,
+    random: options.random ?? systemRandom,
     [HAS_FIXED_PACE]: options[HAS_FIXED_PACE] ?? options.flushIntervalMs !== undefined,
-    ...defined(options),
     name: options.name === undefined ? transport.id.slice(-DEFAULT_NAME_LENGTH) : options.name,
     zone: options.zone,
   }
   // Not enumerable, because it is no option, and a program may pass `SimNode.options` on.
   if (options.maxReplicaBytes === undefined)
     Object.defineProperty(resolved, 'heapBytes', { value: getHeapStatistics().heap_size_limit })
-  checkNumbers(resolved)
   checkRelations(resolved)
-  const { clock, random, flush, maxKeyBytes } = resolved
-  checkOption(hasMethods(clock, CLOCK_METHODS), 'clock', clock, 'must be a Clock')
-  checkOption(hasMethods(random, ['next']), 'random', random, 'must be a Random')
-  checkOption(['period', 'eager'].includes(flush), 'flush', flush, "must be 'period' or 'eager'")
   for (const option of ['name', 'zone'] as const) {
     const value = resolved[option]
-    const fault = value === undefined ? undefined : labelFault(value, maxKeyBytes)
+    const fault = value === undefined ? undefined : labelFault(value, resolved.maxKeyBytes)
     checkOption(fault === undefined, option, value, fault ?? '')
   }
   return resolved
@@ -266,75 +293,6 @@ export const periodicSyncMs = (
   nodes: number,
 ): number => Math.max(syncPeriodMs, Math.min(permdownPeriodMs / 2, syncPeriodMs * scaleOf(nodes)))
 
-/** A beat promises the time of the next one. Peers reject promises above this limit. */
-const MAX_BROADCAST_PERIOD_MS = WIRE_LIMITS.maxPromiseMs
-
-const DEFAULT_NAME_LENGTH = 8
-
-/** The topic `$node` (5 bytes) and a default name (8) must fit. */
-const MIN_KEY_BYTES = DEFAULT_NAME_LENGTH
-/** A heartbeat must fit. With its signature it has up to 149 bytes. */
-const MIN_FRAME_BYTES = 256
-
-const TRANSPORT_METHODS = [
-  'start',
-  'publish',
-  'flush',
-  'open',
-  'neighbours',
-  'addresses',
-  'learn',
-  'forget',
-  'allows',
-  'sign',
-  'verify',
-  'checkAlive',
-  'hangUp',
-  'stop',
-] as const satisfies readonly (keyof Transport)[]
-
-function checkNumbers(options: ResolvedTrackerOptions): void {
-  for (const option of [
-    'broadcastPeriodMs',
-    'flushIntervalMs',
-    'downPeriodMs',
-    'permdownPeriodMs',
-    'probePeriodMs',
-    'probeTimeoutMs',
-    'flapWindowMs',
-    'syncPeriodMs',
-    'syncTimeoutMs',
-    'leaveTimeoutMs',
-  ] as const) {
-    const value: unknown = options[option]
-    const max = option === 'broadcastPeriodMs' ? MAX_BROADCAST_PERIOD_MS : MAX_TIMER_MS
-    const holds = typeof value === 'number' && value > 0 && value <= max
-    checkOption(holds, option, value, `must be a number above 0 and at most ${max}`)
-  }
-  for (const [option, min] of [
-    ['maxSilentPeriods', 1],
-    ['flapLimit', 1],
-    ['maxConcurrentSyncs', 1],
-    ['maxEntriesPerNode', 1],
-    ['maxWritesPerSecond', 1],
-    ['maxNodes', 1],
-    ['maxReplicaBytes', 1],
-    ['maxMetaBytes', 1],
-    ['maxKeyBytes', MIN_KEY_BYTES],
-    ['maxFrameBytes', MIN_FRAME_BYTES],
-    ['maxSyncChunkBytes', 1],
-    ['maxLogWrites', 1],
-  ] as const) {
-    const value = options[option]
-    checkOption(
-      Number.isSafeInteger(value) && value >= min,
-      option,
-      value,
-      `must be a whole number of at least ${min}`,
-    )
-  }
-}
-
 function checkRelations(options: ResolvedTrackerOptions): void {
   const { broadcastPeriodMs, downPeriodMs, permdownPeriodMs, maxSyncChunkBytes } = options
   const { maxMetaBytes, maxKeyBytes } = wireLimits(options)
@@ -362,10 +320,3 @@ function checkRelations(options: ResolvedTrackerOptions): void {
 
 /** Room for the numbers and tags of a chunk with one write, and for the owner's id, bytes. */
 const WRITE_OVERHEAD_BYTES = 512
-
-/** Removes options that are undefined, so that the defaults apply. */
-function defined(options: TrackerOptions): TrackerOptions {
-  return Object.fromEntries(
-    Object.entries(options).filter(([, value]) => value !== undefined),
-  ) as unknown as TrackerOptions
-}

@@ -1,8 +1,8 @@
 import { experimental, Metadata, status, type ChannelOptions, type ServiceConfig } from '@grpc/grpc-js'
+import { readAll, matching } from '../../base/option-table.ts'
 import { clearImmediate, setImmediate } from '../../base/timers.ts'
 import { RollcallError } from '../../base/errors.ts'
-import { checkGiven, checkRegistry } from '../../base/checks.ts'
-import { checkOptions } from '../../base/validation.ts'
+import { checkRegistry } from '../../base/checks.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Instance } from '../../registry/api/types.ts'
 import { checkApi } from './api-check.ts'
@@ -44,12 +44,9 @@ export const CHANNEL_OPTIONS = Object.freeze({ 'grpc.enable_http_proxy': 0 } as 
  */
 export function registerResolver(registry: Registry, options: ResolverOptions = {}): void {
   checkRegistry(registry)
-  checkOptions(options, ['scheme'])
-  const { scheme = 'rollcall' } = options
-  checkGiven('scheme', scheme, (value) =>
-    typeof value === 'string' && /^[a-z][a-z\d+.-]*$/.test(value)
-      ? undefined
-      : 'must be a URL scheme in lower case',
+  const { scheme } = readAll(
+    { scheme: [matching(/^[a-z][a-z\d+.-]*$/, 'must be a URL scheme in lower case'), 'rollcall'] },
+    options,
   )
   checkApi(experimental)
   registerPolicy()

@@ -1,13 +1,25 @@
+import {
+  readTable,
+  defaultsOf,
+  rule,
+  ANY,
+  FLAG,
+  FUNCTION,
+  OBJECT,
+  matching,
+  between,
+  type OptionTable,
+} from '../../base/option-table.ts'
 import { isAgreed } from '../../registry/balance/balancer.ts'
 import { isIP } from 'node:net'
 import type { Pool } from 'undici'
-import { FIELD_FAULTS, numberFault } from '../../registry/definition/validation.ts'
+import { FIELD_FAULTS } from '../../registry/definition/validation.ts'
 import { LOOKUP_FIELDS } from '../../registry/lookup/query.ts'
 import type { LookupOptions } from '../../registry/api/lookups.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { RetryOptions } from '../../registry/api/types.ts'
-import { checkGiven, checkRegistry, flagFault } from '../../base/checks.ts'
-import { checkOptions, isRecord, MAX_TIMER_MS } from '../../base/validation.ts'
+import { checkRegistry } from '../../base/checks.ts'
+import { checkOptions } from '../../base/validation.ts'
 
 /** Options of one call, or defaults for all. The options of a lookup choose the instance. */
 export interface RequestOptions<Service = string> extends LookupOptions<Service> {
@@ -58,12 +70,18 @@ export interface FetchOptions extends RequestOptions, CallerOptions {
 }
 
 /** The defaults of Finagle's `RetryBudget`. Envoy's budget is 20 % too. */
-export const CALLER_DEFAULTS = { retryBudget: 0.2, minRetriesPerSecond: 10 } as const satisfies CallerOptions
+const CALLER_OPTIONS = {
+  retryBudget: [between(0, 1_000), 0.2],
+  minRetriesPerSecond: [between(0, 1_000_000), 10],
+  pool: [OBJECT],
+} as const satisfies OptionTable<CallerOptions>
+
+export const CALLER_DEFAULTS = defaultsOf(CALLER_OPTIONS)
 
 export const DEFAULT_DOMAIN = 'rollcall'
 
 /** Checked options of a call. */
-export interface CallPlan extends Pick<RequestOptions, (typeof CALL_FIELDS)[number]> {
+export interface CallPlan extends Pick<RequestOptions, keyof typeof CALL_OPTIONS> {
   /** Undefined without any, because that is the fastest lookup. */
   readonly lookup: LookupOptions | undefined
   /** That of `createClient`, without a slash at its end. */
@@ -86,9 +104,25 @@ export interface ResolvedCallerOptions {
 
 export type PoolOptions = NonNullable<CallerOptions['pool']>
 
-const CALL_FIELDS = ['requirement', 'timeoutMs', 'retry', 'deadlineMs', 'idempotent', 'servername'] as const
-export const REQUEST_FIELDS = [...CALL_FIELDS, ...LOOKUP_FIELDS] as const
-export const CALLER_FIELDS = ['retryBudget', 'minRetriesPerSecond', 'pool'] as const
+const isHostName = (name: unknown): boolean =>
+  typeof name === 'string' && /^[\w-]+(?:\.[\w-]+)*$/.test(name) && isIP(name) === 0
+
+const CALL_OPTIONS = {
+  requirement: [ANY],
+  timeoutMs: [FIELD_FAULTS.timeoutMs],
+  retry: [FIELD_FAULTS.retry],
+  deadlineMs: [between(1)],
+  idempotent: [FLAG],
+  servername: [rule('must be a host name without a port, and not an IP address', isHostName)],
+} as const satisfies OptionTable<RequestOptions>
+
+const FETCH_OPTIONS = {
+  fetch: [FUNCTION],
+  domain: [matching(/^(?:[a-z\d-]+\.)*[a-z][a-z\d-]*$/, 'must be a domain name in lower case')],
+} as const satisfies OptionTable<FetchOptions>
+
+export const REQUEST_FIELDS = [...Object.keys(CALL_OPTIONS), ...LOOKUP_FIELDS]
+export const CALLER_FIELDS = Object.keys(CALLER_OPTIONS)
 
 const PLAN_FIELDS: ReadonlySet<string> = new Set(REQUEST_FIELDS)
 const NO_PLAN: CallPlan = { lookup: undefined }
@@ -99,15 +133,7 @@ const NO_PLAN: CallPlan = { lookup: undefined }
  */
 export function planOf(options: RequestOptions, base = NO_PLAN): CallPlan {
   if (!Object.keys(options).some((field) => PLAN_FIELDS.has(field))) return base
-  checkGiven('timeoutMs', options.timeoutMs, FIELD_FAULTS.timeoutMs)
-  checkGiven('retry', options.retry, FIELD_FAULTS.retry)
-  checkGiven('deadlineMs', options.deadlineMs, (ms) => numberFault(ms, 1, MAX_TIMER_MS))
-  checkGiven('idempotent', options.idempotent, flagFault)
-  checkGiven('servername', options.servername, (name) =>
-    typeof name === 'string' && /^[\w-]+(?:\.[\w-]+)*$/.test(name) && isIP(name) === 0
-      ? undefined
-      : 'must be a host name without a port, and not an IP address',
-  )
+  readTable(CALL_OPTIONS, options)
   let { lookup } = base
   for (const field of LOOKUP_FIELDS) {
     if (options[field] !== undefined) lookup = { ...lookup, [field]: options[field] }
@@ -124,15 +150,8 @@ export function planOf(options: RequestOptions, base = NO_PLAN): CallPlan {
 }
 
 /** Throws `ROLLCALL_INVALID_ARGUMENT`. */
-export function resolveCallerOptions({
-  retryBudget = CALLER_DEFAULTS.retryBudget,
-  minRetriesPerSecond = CALLER_DEFAULTS.minRetriesPerSecond,
-  pool = {},
-}: CallerOptions): ResolvedCallerOptions {
-  checkGiven('retryBudget', retryBudget, (share) => numberFault(share, 0, 1_000))
-  checkGiven('minRetriesPerSecond', minRetriesPerSecond, (rate) => numberFault(rate, 0, 1_000_000))
-  checkGiven('pool', pool, (value) => (isRecord(value) ? undefined : 'must be an object'))
-  return { retryBudget, minRetriesPerSecond, pool }
+export function resolveCallerOptions(options: CallerOptions): ResolvedCallerOptions {
+  return { ...readTable(CALLER_OPTIONS, options), pool: options.pool ?? {} }
 }
 
 /** Checks all options of `createFetch` and `dispatcher`. Throws as `registry.lookup`. */
@@ -143,14 +162,7 @@ export function resolveFetchOptions(
 ): { readonly caller: ResolvedCallerOptions; readonly plan: CallPlan } {
   checkRegistry(registry)
   checkOptions(options, [...REQUEST_FIELDS, ...CALLER_FIELDS, 'domain', ...ownFields])
-  checkGiven('fetch', options.fetch, (fetch) =>
-    typeof fetch === 'function' ? undefined : 'must be a function',
-  )
-  checkGiven('domain', options.domain, (domain) =>
-    typeof domain === 'string' && /^(?:[a-z\d-]+\.)*[a-z][a-z\d-]*$/.test(domain)
-      ? undefined
-      : 'must be a domain name in lower case',
-  )
+  readTable(FETCH_OPTIONS, options)
   const plan = planOf(options)
   // Finds a wrong default now, and not at the first call.
   registry.select('any', plan.requirement, plan.lookup)

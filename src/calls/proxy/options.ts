@@ -1,7 +1,16 @@
+import {
+  readTable,
+  defaultsOf,
+  rule,
+  HOST,
+  whole,
+  refuseArgument,
+  type OptionTable,
+  type Resolved,
+} from '../../base/option-table.ts'
 import { KEEP_ALIVE_MS } from '../../base/stop/server-closer.ts'
 import { BlockList, isIP } from 'node:net'
 import { CALLER_FIELDS, resolveCallerOptions, type CallerOptions } from '../http/options.ts'
-import { checkGiven } from '../../base/checks.ts'
 import { checkOptions, MAX_TIMER_MS } from '../../base/validation.ts'
 import type { ProxyRoute } from './route-table.ts'
 
@@ -37,71 +46,46 @@ export interface ProxyOptions extends CallerOptions {
  * Sources: `requestTimeoutMs` and `maxHeaderBytes` are Node's defaults, and `idleTimeoutMs` is Envoy's `stream_idle_timeout`.
  * `keepAliveTimeoutMs` is nginx's, and above the 60 s of most load balancers.
  */
-export const PROXY_DEFAULTS = {
-  host: '127.0.0.1',
-  port: 8080,
-  trustedProxies: [],
-  headersTimeoutMs: 10_000,
-  requestTimeoutMs: 300_000,
-  idleTimeoutMs: 300_000,
-  keepAliveTimeoutMs: KEEP_ALIVE_MS,
-  maxHeaderBytes: 16_384,
-  maxBodyBytes: 1_073_741_824,
-  maxConnections: 10_000,
-} as const satisfies Omit<ProxyOptions, 'routes'>
+const OPTIONS = {
+  host: [HOST, '127.0.0.1'],
+  port: [whole(0, 65_535), 8080],
+  trustedProxies: [rule('must be a list', Array.isArray), []],
+  headersTimeoutMs: [whole(1, MAX_TIMER_MS), 10_000],
+  requestTimeoutMs: [whole(1, MAX_TIMER_MS), 300_000],
+  idleTimeoutMs: [whole(1, MAX_TIMER_MS), 300_000],
+  keepAliveTimeoutMs: [whole(1, Math.floor(MAX_TIMER_MS / 2)), KEEP_ALIVE_MS],
+  maxHeaderBytes: [whole(1_024, 16_777_216), 16_384],
+  maxBodyBytes: [whole(0), 1_073_741_824],
+  maxConnections: [whole(1, 10_000_000), 10_000],
+} as const satisfies OptionTable<ProxyOptions>
 
-/** The lowest and the highest value of each number. */
-const RANGES = {
-  port: [0, 65_535],
-  headersTimeoutMs: [1, MAX_TIMER_MS],
-  requestTimeoutMs: [1, MAX_TIMER_MS],
-  idleTimeoutMs: [1, MAX_TIMER_MS],
-  keepAliveTimeoutMs: [1, MAX_TIMER_MS / 2],
-  maxHeaderBytes: [1_024, 16_777_216],
-  maxBodyBytes: [0, Number.MAX_SAFE_INTEGER],
-  maxConnections: [1, 10_000_000],
-} as const
+export const PROXY_DEFAULTS = defaultsOf(OPTIONS)
 
-type Numbers = Record<keyof typeof RANGES, number>
-
-export interface ResolvedProxyOptions extends Readonly<Numbers> {
-  readonly host: string
+export interface ResolvedProxyOptions extends Resolved<ProxyOptions, typeof OPTIONS> {
   readonly isTrusted: (address: string) => boolean
   readonly caller: ReturnType<typeof resolveCallerOptions>
 }
 
 /** Checks all options except the routes. Throws `ROLLCALL_INVALID_ARGUMENT`. */
 export function resolveProxyOptions(options: ProxyOptions): ResolvedProxyOptions {
-  checkOptions(options, ['routes', ...Object.keys(PROXY_DEFAULTS), ...CALLER_FIELDS])
-  const { host = PROXY_DEFAULTS.host, trustedProxies = PROXY_DEFAULTS.trustedProxies } = options
-  checkGiven('host', host, (value) =>
-    typeof value === 'string' && value !== '' ? undefined : 'must be an address or a host name',
-  )
-  const numbers = {} as Numbers
-  for (const option of Object.keys(RANGES) as (keyof Numbers)[]) {
-    const [min, max] = RANGES[option]
-    checkGiven(option, options[option], (value) =>
-      Number.isInteger(value) && value >= min && value <= max
-        ? undefined
-        : `must be a whole number from ${min} to ${Math.floor(max)}`,
-    )
-    numbers[option] = options[option] ?? PROXY_DEFAULTS[option]
-  }
-  return { ...numbers, host, isTrusted: readNetworks(trustedProxies), caller: resolveCallerOptions(options) }
+  checkOptions(options, ['routes', ...Object.keys(OPTIONS), ...CALLER_FIELDS])
+  const values = readTable(OPTIONS, options)
+  return { ...values, isTrusted: readNetworks(values.trustedProxies), caller: resolveCallerOptions(options) }
 }
 
 const familyOf = (address: string) => (isIP(address) === 6 ? 'ipv6' : 'ipv4')
 
 function readNetworks(networks: readonly string[]): (address: string) => boolean {
-  checkGiven('trustedProxies', networks, (value) => (Array.isArray(value) ? undefined : 'must be a list'))
   const list = new BlockList()
   for (const [at, network] of networks.entries()) {
     const [, address = '', bits] = /^([^/]+)(?:\/(\d{1,3}))?$/.exec(network) ?? []
     const maxBits = familyOf(address) === 'ipv6' ? 128 : 32
-    const isValid = isIP(address) !== 0 && Number(bits ?? 0) <= maxBits
-    checkGiven(`trustedProxies[${at}]`, network, () =>
-      isValid ? undefined : 'must be an IP address, or a network such as 10.0.0.0/8',
-    )
+    if (isIP(address) === 0 || Number(bits ?? 0) > maxBits)
+      throw refuseArgument(
+        `trustedProxies[${at}]`,
+        network,
+        'must be an IP address, or a network such as 10.0.0.0/8',
+      )
     list.addSubnet(address, Number(bits ?? maxBits), familyOf(address))
   }
   return (address) => networks.length > 0 && list.check(address, familyOf(address))

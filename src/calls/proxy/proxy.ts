@@ -1,20 +1,19 @@
 import { once } from 'node:events'
 import { createServer, ServerResponse, type IncomingMessage, type Server } from 'node:http'
 import { isIPv6, type AddressInfo, type Socket } from 'node:net'
+import { readAll, between } from '../../base/option-table.ts'
 import { performance } from '../../base/timers.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { Caller } from '../http/caller.ts'
 import { undici } from '../http/undici-api.ts'
 import { hasBody } from '../../base/node-http.ts'
-import { checkGiven, checkRegistry } from '../../base/checks.ts'
-import { numberFault } from '../../registry/definition/validation.ts'
+import { checkRegistry } from '../../base/checks.ts'
 import type { Registry } from '../../registry/registry.ts'
 import { describeLost, finishWithin, type Lost, type Participant } from '../../base/stop/participant.ts'
 import { ServerCloser } from '../../base/stop/server-closer.ts'
 import { warn } from '../../tracker/log/logger.ts'
 import { Emitter } from '../../base/emitter.ts'
 import { systemClock } from '../../base/time/system.ts'
-import { checkOptions, MAX_TIMER_MS } from '../../base/validation.ts'
 import { Forwarding, type ForwardingContext } from './forwarding.ts'
 import { resolveProxyOptions, type ProxyOptions, type ResolvedProxyOptions } from './options.ts'
 import { RouteTable, type ProxyRoute } from './route-table.ts'
@@ -177,9 +176,7 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
    * as WebSockets, and warns. Idempotent. Throws `ROLLCALL_INVALID_ARGUMENT`.
    */
   close(options: { readonly graceMs?: number | undefined } = {}): Promise<void> {
-    checkOptions(options, ['graceMs'])
-    checkGiven('graceMs', options.graceMs, (ms) => numberFault(ms, 0, MAX_TIMER_MS))
-    const { graceMs = GRACE_MS } = options
+    const { graceMs } = readAll({ graceMs: [between(0), GRACE_MS] }, options)
     return (this.#closing ??= finishWithin(this.#participant, systemClock, graceMs, (lost) => {
       const what = describeLost([lost])
       if (what !== undefined)

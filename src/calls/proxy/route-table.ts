@@ -1,8 +1,16 @@
+import {
+  readTable,
+  rule,
+  ANY,
+  FLAG,
+  matching,
+  refuseArgument,
+  type OptionTable,
+} from '../../base/option-table.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { usesKey } from '../../registry/balance/balancer.ts'
 import { NAME_OF_ADDRESS } from '../http/connections.ts'
 import { planOf, REQUEST_FIELDS, type CallPlan, type RequestOptions } from '../http/options.ts'
-import { checkGiven, flagFault } from '../../base/checks.ts'
 import { argumentError, checkOptions } from '../../base/validation.ts'
 import { nameOf } from '../../registry/lookup/query.ts'
 import type { Registry } from '../../registry/registry.ts'
@@ -62,17 +70,29 @@ export interface Route {
 
 const KEY_FIELDS = ['keyHeader', 'keyQuery', 'keySegment'] as const
 
-const ROUTE_FIELDS = [
-  'service',
-  'host',
-  'path',
-  'stripPath',
-  'preserveHost',
-  'rewriteLocation',
-  ...KEY_FIELDS,
-  'name',
-  ...REQUEST_FIELDS,
-]
+const OPTIONS = {
+  service: [ANY],
+  host: [
+    matching(
+      /^(?:\*|[\w-]+)(?:\.[\w-]+)*$/,
+      'must be a host name without a port. It may be * or begin with *.',
+    ),
+    '',
+  ],
+  path: [matching(/^\/[!"$->@-~]*$/, 'must begin with /, be percent-encoded, and have no query'), '/'],
+  stripPath: [FLAG, false],
+  preserveHost: [FLAG, false],
+  rewriteLocation: [FLAG, true],
+  keyHeader: [matching(/^[\w-]+$/, 'must be the name of a header')],
+  keyQuery: [matching(/^[^\p{Cc}?&=#]+$/u, 'must be the name of a query parameter, without ?, &, = and #')],
+  keySegment: [
+    rule(
+      'must be an integer from 1, which is the first segment after path',
+      (at) => Number.isSafeInteger(at) && Number(at) >= 1,
+    ),
+  ],
+  name: [matching(/^\P{Cc}+$/u, 'must be a text of one line')],
+} as const satisfies OptionTable<ProxyRoute>
 
 /** The routes at one moment. It never changes: new routes make a new table. So no request waits for a lock. */
 export class RouteTable {
@@ -143,30 +163,22 @@ function doubtAbout({ path }: Route): string | undefined {
 /** `Array.isArray` would change the type of the items to `any`. */
 const isList = (value: unknown): boolean => Array.isArray(value)
 
-const textFault = (pattern: RegExp, rule: string) => (value: unknown) =>
-  typeof value === 'string' && pattern.test(value) ? undefined : rule
-
 function checkKeyOptions(route: ProxyRoute): void {
   const first = (['key', ...KEY_FIELDS] as const).find((field) => route[field] !== undefined)
-  for (const field of KEY_FIELDS)
-    checkGiven(field, route[field], () => {
-      if (!usesKey(route.balance))
-        return "must be left out: it works with the balances 'hash' and 'owner' only"
-      return field === first
-        ? undefined
-        : `must be left out: a route has one key, and this one has the option ${first}`
-    })
-  checkGiven('keyHeader', route.keyHeader, textFault(/^[\w-]+$/, 'must be the name of a header'))
-  checkGiven(
-    'keyQuery',
-    route.keyQuery,
-    textFault(/^[^\p{Cc}?&=#]+$/u, 'must be the name of a query parameter, without ?, &, = and #'),
-  )
-  checkGiven('keySegment', route.keySegment, (number) =>
-    Number.isSafeInteger(number) && number >= 1
-      ? undefined
-      : 'must be an integer from 1, which is the first segment after path',
-  )
+  for (const field of KEY_FIELDS.filter((each) => route[each] !== undefined)) {
+    if (!usesKey(route.balance))
+      throw refuseArgument(
+        field,
+        route[field],
+        "must be left out: it works with the balances 'hash' and 'owner' only",
+      )
+    if (field !== first)
+      throw refuseArgument(
+        field,
+        route[field],
+        `must be left out: a route has one key, and this one has the option ${first}`,
+      )
+  }
 }
 
 function urlKeyOf({ keyQuery, keySegment }: ProxyRoute, prefix: string): UrlKey | undefined {
@@ -175,29 +187,14 @@ function urlKeyOf({ keyQuery, keySegment }: ProxyRoute, prefix: string): UrlKey 
 }
 
 function readRoute(registry: Registry, route: ProxyRoute): Route {
-  checkOptions(route, ROUTE_FIELDS)
-  const { service, host = '', path = '/', keyHeader, name } = route
-  const { stripPath = false, preserveHost = false, rewriteLocation = true } = route
-  checkGiven(
-    'host',
-    route.host,
-    textFault(
-      /^(?:\*|[\w-]+)(?:\.[\w-]+)*$/,
-      'must be a host name without a port. It may be * or begin with *.',
-    ),
+  checkOptions(route, [...Object.keys(OPTIONS), ...REQUEST_FIELDS])
+  const { service, host, path, keyHeader, name, stripPath, preserveHost, rewriteLocation } = readTable(
+    OPTIONS,
+    route,
   )
-  checkGiven(
-    'path',
-    path,
-    textFault(/^\/[!"$->@-~]*$/, 'must begin with /, be percent-encoded, and have no query'),
-  )
-  checkGiven('stripPath', stripPath, flagFault)
-  checkGiven('preserveHost', preserveHost, flagFault)
-  checkGiven('rewriteLocation', rewriteLocation, flagFault)
-  checkKeyOptions(route)
-  checkGiven('name', name, textFault(/^\P{Cc}+$/u, 'must be a text of one line'))
   const plan = planOf(route)
   registry.select(service, plan.requirement, plan.lookup)
+  checkKeyOptions(route)
   // The header `Host` also names the certificate that an instance must have. A client must not choose that.
   const isHostChosen = preserveHost && !/^\w/.test(host) && plan.servername === undefined
   const pattern = path.replace(/\/+$/, '')

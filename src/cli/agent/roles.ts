@@ -1,11 +1,9 @@
+import { readTable, between } from '../../base/option-table.ts'
 import { promRegistriesOf } from '../../console/server/metrics-text.ts'
 import { codeOf } from '../../console/path-errors.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { ProxiedRequest, ServiceProxy } from '../../calls/proxy/proxy.ts'
 import type { ProxyRoute } from '../../calls/proxy/route-table.ts'
-import { checkGiven } from '../../base/checks.ts'
-import { MAX_TIMER_MS } from '../../base/validation.ts'
-import { numberFault } from '../../registry/definition/validation.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Role } from './agent-config.ts'
 import type { AgentLog } from './agent-log.ts'
@@ -51,7 +49,7 @@ async function startProxy(
       'ROLLCALL_INVALID_OPTION',
       'the proxy needs --routes, or proxy.routes in the config file',
     )
-  checkGiven('graceMs', graceMs, (ms) => numberFault(ms, 0, MAX_TIMER_MS))
+  readTable({ graceMs: [between(0)] }, { graceMs })
   const { readJsonFile } = await import('../../node/settings/json-file.ts')
   // The proxy checks them.
   const readRoutes = () =>

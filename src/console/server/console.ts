@@ -1,9 +1,10 @@
 import { resolve } from 'node:path'
+import { readAll, ANY, POSITIVE, matching } from '../../base/option-table.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { checkRegistryOrTracker } from '../../base/checks.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
-import { argumentError, checkOptions, isRecord } from '../../base/validation.ts'
+import { isRecord } from '../../base/validation.ts'
 import { Session } from './session.ts'
 import { nounOf, trackerOf, type Subject } from '../../questions/subject.ts'
 import { removeName, writeName } from '../name-file.ts'
@@ -133,12 +134,8 @@ export async function openConsole(
 
 /** @internal Throws `ROLLCALL_INVALID_ARGUMENT`. */
 export function checkConsoleOptions(options: ConsoleOptions): void {
-  checkOptions(options, ['path', 'maxBlockMs', 'context'])
-  const { path, maxBlockMs, context } = options
-  if (maxBlockMs !== undefined && !(typeof maxBlockMs === 'number' && maxBlockMs > 0))
-    throw argumentError('The option maxBlockMs', maxBlockMs, 'must be a number above 0')
-  if (path !== undefined && (typeof path !== 'string' || path === '' || path.includes('\0')))
-    throw argumentError('The option path', path, 'must be the path of a socket')
+  const path = matching(/^[^\0]+$/, 'must be the path of a socket')
+  const { context } = readAll({ path: [path], maxBlockMs: [POSITIVE], context: [ANY] }, options)
   if (context !== undefined && !isPlainObject(context))
     throw new RollcallError(
       'ROLLCALL_INVALID_ARGUMENT',

@@ -1,14 +1,15 @@
 import { metrics } from '@opentelemetry/api'
 import type { BatchObservableCallback, Meter, Observable } from '@opentelemetry/api'
+import { readAll, rule } from '../../base/option-table.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { queueMicrotask } from '../../base/timers.ts'
 import { METRICS, type MetricKind, type MetricName } from '../definitions.ts'
-import { resolveNaming, type NamingOptions } from '../naming.ts'
+import { NAMING_OPTIONS, type NamingOptions } from '../naming.ts'
 import { startReading } from '../reading.ts'
 import type { Sample, Samples } from '../samples.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
-import { argumentError, checkOptions, hasMethods } from '../../base/validation.ts'
+import { argumentError, hasMethods } from '../../base/validation.ts'
 import { LIBRARY_VERSION } from '../../base/version.ts'
 
 /** Options of `observeMetrics`. */
@@ -36,12 +37,14 @@ export interface MetricsObservation extends Disposable {
  * Throws `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_CLOSED` if the registry is closed, or `ROLLCALL_PACKAGE_MISMATCH` if the API is too old.
  */
 export function observeMetrics(source: Registry | Tracker, options: ObserveOptions = {}): MetricsObservation {
-  checkOptions(options, ['meter', 'prefix', 'maxServices'])
-  const { meter = globalMeter() } = options
-  if (!hasMethods(meter, ['addBatchObservableCallback'])) {
-    throw argumentError('The option meter', meter, 'must be a Meter of OpenTelemetry')
-  }
-  const { prefix, maxServices } = resolveNaming(options)
+  const isMeter = rule('must be a Meter of OpenTelemetry', (value) =>
+    hasMethods(value, ['addBatchObservableCallback']),
+  )
+  const {
+    meter = globalMeter(),
+    prefix,
+    maxServices,
+  } = readAll({ meter: [isMeter], ...NAMING_OPTIONS }, options)
   if (!/^[a-zA-Z]\w*$/.test(prefix)) {
     throw argumentError('The option prefix', prefix, 'must begin with a letter, and must not contain a colon')
   }

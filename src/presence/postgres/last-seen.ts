@@ -1,6 +1,6 @@
+import { readSettings, ANY, between } from '../../base/option-table.ts'
 import { argumentError, checkOptions, hasMethods } from '../../base/validation.ts'
 import { checkTopic, keysOf } from '../arguments.ts'
-import { checkDuration } from '../options.ts'
 import type { Presence } from '../presence.ts'
 import type { PresenceKey } from '../types.ts'
 import { quoted, schemaOf, Table, type Queryable } from './table.ts'
@@ -70,9 +70,10 @@ export function recordLastSeen<Topics>(
 ): () => Promise<void> {
   if (!hasMethods(presence, ['reportProblem']))
     throw argumentError('The presence', presence, 'must be a result of createPresence, of this version')
-  checkOptions(options, ['table', 'comparePeriodMs', 'topics'])
-  const { table, comparePeriodMs = 60_000 } = options
-  checkDuration('comparePeriodMs', comparePeriodMs, 1)
+  const { table, comparePeriodMs } = readSettings(
+    { table: [ANY], comparePeriodMs: [between(1), 60_000], topics: [ANY] },
+    options,
+  )
   const isWanted = filterOf(options.topics, presence as Presence)
   const writer = new Writer(presence as Presence, new Table(pool, table), isWanted, comparePeriodMs)
   return () => writer.saved()

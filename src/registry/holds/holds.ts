@@ -1,7 +1,7 @@
-import { checkSignal } from '../../base/checks.ts'
+import { readAll, FLAG, SIGNAL } from '../../base/option-table.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { finishWithin, type Lost } from '../../base/stop/participant.ts'
-import { argumentError, checkOptions, isRecord } from '../../base/validation.ts'
+import { argumentError, isRecord } from '../../base/validation.ts'
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import { checkName as checkKey } from '../../tracker/arguments.ts'
@@ -31,7 +31,7 @@ export interface HoldsParts
   readonly graceMs: () => number
 }
 
-const BOOLEAN = 'must be true or false'
+const OPTIONS = { wait: [FLAG, false], movable: [FLAG, false], signal: [SIGNAL] } as const
 
 /**
  * The holds of this process. A node takes part in the holds of a service from its first `hold`, or from the first roster of
@@ -72,11 +72,7 @@ export class Holds implements Observer {
       const name = nameOf(toServiceRef(service))
       checkName('The name of the service', name)
       checkKey('The key', key, this.#parts.options.maxKeyBytes)
-      checkOptions(options, ['wait', 'movable', 'signal'])
-      const { wait = false, movable = false, signal }: HoldOptions = options
-      if (typeof wait !== 'boolean') throw argumentError('The option wait', wait, BOOLEAN)
-      if (typeof movable !== 'boolean') throw argumentError('The option movable', movable, BOOLEAN)
-      checkSignal(signal)
+      const { wait, movable, signal } = readAll(OPTIONS, options)
       this.#parts.afterEvents(() => this.#request(name, { key, wait, movable, signal, resolve, reject }))
     })
   }

@@ -1,5 +1,5 @@
-import { argumentError, checkOptions } from '../../base/validation.ts'
-import { checkDrain, DRAIN_FIELDS, type DrainOptions } from '../registration/drain-options.ts'
+import { readAll, rule, FUNCTION, type OptionTable } from '../../base/option-table.ts'
+import { DRAIN_OPTIONS, type DrainOptions } from '../registration/drain-options.ts'
 
 export interface ShutdownOptions extends DrainOptions {
   /**
@@ -41,19 +41,19 @@ export function warnOfWorker(signals: readonly NodeJS.Signals[]): void {
   )
 }
 
+const areSignals = (signals: unknown): boolean =>
+  Array.isArray(signals) &&
+  signals.length > 0 &&
+  signals.every((each) => (SIGNALS as readonly unknown[]).includes(each))
+
+const OPTIONS = {
+  ...DRAIN_OPTIONS,
+  signals: [rule(`must be an array with some of ${SIGNALS.join(', ')}`, areSignals)],
+  after: [FUNCTION],
+} as const satisfies OptionTable<ShutdownOptions>
+
 /** Throws `ROLLCALL_INVALID_ARGUMENT`. */
 export function checkShutdown(options: ShutdownOptions): ShutdownOptions {
-  checkOptions(options, [...DRAIN_FIELDS, 'signals', 'after'])
-  const { signals, after, ...drain } = options
-  if (after !== undefined && typeof after !== 'function')
-    throw argumentError('The option after', after, 'must be a function')
-  checkDrain(drain)
-  const isList =
-    Array.isArray(signals) &&
-    signals.length > 0 &&
-    signals.every((each) => (SIGNALS as readonly unknown[]).includes(each))
-  if (signals !== undefined && !isList) {
-    throw argumentError('The option signals', signals, `must be an array with some of ${SIGNALS.join(', ')}`)
-  }
+  readAll(OPTIONS, options)
   return options
 }

@@ -1,11 +1,9 @@
+import { readTable, SIGNAL, between } from '../../base/option-table.ts'
 import { ChurnMap } from '../../base/churn-map.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { follow } from '../../tracker/monitors/follow.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
-import { argumentError, MAX_TIMER_MS } from '../../base/validation.ts'
-import { checkSignal } from '../../base/checks.ts'
-import { numberFault } from '../definition/validation.ts'
 import type { Instance } from '../api/types.ts'
 import type { ServiceSelector, WaitOptions } from '../api/lookups.ts'
 import { changedNames, type Step } from '../state/steps.ts'
@@ -36,7 +34,7 @@ export class Waiters {
 
   /** Resolves with the first instance that `selector` finds. */
   async wait(name: string, selector: Finder, { signal, timeoutMs }: WaitOptions): Promise<Instance> {
-    checkWait(signal, timeoutMs)
+    readTable({ signal: [SIGNAL], timeoutMs: [between(0)] }, { signal, timeoutMs })
     signal?.throwIfAborted()
     const result = selector.next()
     if (result.ok) return result.service
@@ -85,12 +83,6 @@ export class Waiters {
     waiters?.delete(waiter)
     if (waiters?.size === 0) this.#byName.delete(name)
   }
-}
-
-function checkWait(signal: unknown, timeoutMs: unknown): void {
-  checkSignal(signal)
-  const fault = timeoutMs === undefined ? undefined : numberFault(timeoutMs, 0, MAX_TIMER_MS)
-  if (fault !== undefined) throw argumentError('The option timeoutMs', timeoutMs, fault)
 }
 
 function timeout(name: string, timeoutMs: number, selector: Finder): RollcallError {

@@ -1,7 +1,6 @@
-import { argumentError, checkOptions, MAX_TIMER_MS } from '../../base/validation.ts'
+import { defaultsOf, FUNCTION, between, type OptionTable } from '../../base/option-table.ts'
 import type { Instance } from '../api/types.ts'
 import { functionOfPath } from '../api/function-of-path.ts'
-import { numberFault } from '../definition/validation.ts'
 
 /** How an instance, or a whole registry, ends without a lost call. */
 export interface DrainOptions {
@@ -30,7 +29,13 @@ export interface DrainOptions {
  * Docker kills 10 s after its signal. `graceMs` leaves 1.5 s of that for leaving the cluster, and the rest for `after`.
  * A neighbour learns of a change within 25 ms, a busy one within about 100 ms; `settleMs` leaves room for slower nodes.
  */
-export const DRAIN_DEFAULTS = { graceMs: 7_000, settleMs: 1_000 } as const
+export const DRAIN_OPTIONS = {
+  graceMs: [between(0), 7_000],
+  settleMs: [between(0), 1_000],
+  until: [FUNCTION],
+} as const satisfies OptionTable<DrainOptions>
+
+export const DRAIN_DEFAULTS = defaultsOf(DRAIN_OPTIONS)
 
 /** The limit for extending the default `graceMs`, ms. Kubernetes kills 30 s after its signal. */
 export const LONGEST_GRACE_MS = 25_000
@@ -46,20 +51,4 @@ export function timeoutOfRequest(services: readonly { readonly instance: Instanc
     return own ?? [instance, ...Object.values(instance.functions)]
   })
   return candidates.reduce((most, { timeoutMs }) => Math.max(most, timeoutMs), 0)
-}
-
-export const DRAIN_FIELDS = ['graceMs', 'settleMs', 'until'] as const
-
-/** Throws `ROLLCALL_INVALID_ARGUMENT`. */
-export function checkDrain(options: DrainOptions): void {
-  checkOptions(options, DRAIN_FIELDS)
-  for (const option of ['graceMs', 'settleMs'] as const) {
-    const value = options[option]
-    const fault = value === undefined ? undefined : numberFault(value, 0, MAX_TIMER_MS)
-    if (fault !== undefined) throw argumentError(`The option ${option}`, value, fault)
-  }
-  const { until } = options
-  if (until !== undefined && typeof until !== 'function') {
-    throw argumentError('The option until', until, 'must be a function')
-  }
 }

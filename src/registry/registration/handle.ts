@@ -1,10 +1,11 @@
 import { once } from 'node:events'
 import type { Server as HttpServer } from 'node:http'
+import { readAll } from '../../base/option-table.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { hidePasswords } from '../../base/passwords.ts'
 import { monitorState } from '../../tracker/monitors/monitor.ts'
 import { argumentError, checkOptions } from '../../base/validation.ts'
-import { checkDrain, type DrainOptions } from './drain-options.ts'
+import { DRAIN_OPTIONS, type DrainOptions } from './drain-options.ts'
 import { untilDrained } from './drain.ts'
 import { isGrpcServer } from './grpc-server.ts'
 import type { RegistrationParts } from './host.ts'
@@ -233,7 +234,7 @@ export class RegistrationHandle implements AsyncDisposable {
    * Throws `ROLLCALL_INVALID_ARGUMENT`.
    */
   drain(options: DrainOptions = {}): Promise<void> {
-    checkDrain(options)
+    readAll(DRAIN_OPTIONS, options)
     return this.#drainOnce(() => untilDrained(this.#parts.host.clock, options, this.endSignal))
   }
 

@@ -1,11 +1,9 @@
 import type { Server } from 'node:net'
+import { readAll, rule, between, refuseArgument, type OptionTable } from '../../base/option-table.ts'
 import { RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { sleep } from '../../base/time/waits.ts'
-import { argumentError, checkOptions, MAX_TIMER_MS } from '../../base/validation.ts'
-import { checkGiven } from '../../base/checks.ts'
 import { MIN_FAILURES } from '../balance/failure-window.ts'
-import { numberFault } from '../definition/validation.ts'
 import { ServedRequests, type RequestCounts } from './served-requests.ts'
 
 /**
@@ -39,7 +37,14 @@ export interface WhenReadyOptions {
   readonly probePaths?: readonly string[] | undefined
 }
 
-export const WHEN_READY_FIELDS = ['observeMs', 'maxErrorRate', 'probePaths'] as const
+const arePaths = (paths: unknown): boolean =>
+  Array.isArray(paths) && paths.every((path) => typeof path === 'string' && path.startsWith('/'))
+
+export const WHEN_READY_OPTIONS = {
+  observeMs: [between(0), 0],
+  maxErrorRate: [between(0, 1), 0.05],
+  probePaths: [rule('must be a list of paths that begin with /', arePaths)],
+} as const satisfies OptionTable<WhenReadyOptions>
 
 const POLL_MS = 100
 /** Requests count for at least so long. Otherwise a bad release would pass in its first good moment. */
@@ -144,20 +149,8 @@ function describe({ requests, failures, open, lastFailedPath }: RequestCounts): 
 
 /** Throws `ROLLCALL_INVALID_ARGUMENT`. */
 export function readObservation(options: WhenReadyOptions): { observeMs: number; maxErrorRate: number } {
-  checkOptions(options, WHEN_READY_FIELDS)
-  const { observeMs, maxErrorRate = 0.05, probePaths } = options
-  if (observeMs === undefined && (options.maxErrorRate ?? probePaths) !== undefined)
-    throw argumentError(
-      'The option observeMs',
-      observeMs,
-      'must be given together with maxErrorRate or probePaths',
-    )
-  checkGiven('observeMs', observeMs, (ms) => numberFault(ms, 0, MAX_TIMER_MS))
-  checkGiven('maxErrorRate', maxErrorRate, (rate) => numberFault(rate, 0, 1))
-  checkGiven('probePaths', probePaths, (paths) =>
-    Array.isArray(paths) && paths.every((path) => typeof path === 'string' && path.startsWith('/'))
-      ? undefined
-      : 'must be a list of paths that begin with /',
-  )
-  return { observeMs: observeMs ?? 0, maxErrorRate }
+  const values = readAll(WHEN_READY_OPTIONS, options)
+  if (options.observeMs === undefined && (options.maxErrorRate ?? options.probePaths) !== undefined)
+    throw refuseArgument('observeMs', undefined, 'must be given together with maxErrorRate or probePaths')
+  return values
 }

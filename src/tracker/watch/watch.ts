@@ -1,10 +1,10 @@
+import { readAll, SIGNAL } from '../../base/option-table.ts'
 import { guarded } from '../../base/owned-callbacks.ts'
 import { subscription, type Subscription } from '../../base/subscription.ts'
-import { isAbortSignal } from '../../base/realms.ts'
 import { inThisContext } from '../../base/context.ts'
 import { follow } from '../monitors/follow.ts'
 import { throwUncaught } from '../../base/uncaught.ts'
-import { argumentError, checkOptions } from '../../base/validation.ts'
+import { argumentError } from '../../base/validation.ts'
 import { TopicLoop } from './topic-loop.ts'
 import type { Reader, TopicReaders } from './topic-readers.ts'
 import type { TopicChange, TopicWatch, TopicWatchOptions } from './types.ts'
@@ -17,10 +17,7 @@ export class Watch implements TopicWatch {
 
   /** Throws `ROLLCALL_INVALID_ARGUMENT`, or the reason of a signal that has already aborted. */
   constructor(readers: TopicReaders, topic: string, options: TopicWatchOptions) {
-    checkOptions(options, ['signal'])
-    const { signal } = options
-    if (signal !== undefined && !isAbortSignal(signal))
-      throw argumentError('The option signal', signal, 'must be an AbortSignal')
+    const { signal } = readAll({ signal: [SIGNAL] }, options)
     signal?.throwIfAborted()
     this.topic = topic
     this.#readers = readers

@@ -1,4 +1,15 @@
 import { resolve } from 'node:path'
+import {
+  readTable,
+  defaultsOf,
+  ANY,
+  FLAG,
+  matching,
+  whole,
+  type OptionTable,
+  type Resolved,
+  type Rule,
+} from '../../base/option-table.ts'
 import { refusePlaceholder } from '../../base/placeholders.ts'
 import { isBytes } from '../../base/realms.ts'
 import { RollcallError } from '../../base/errors.ts'
@@ -185,45 +196,47 @@ export interface FromLibp2pOptions extends MeshOptions {
   readonly allowAnyone?: boolean
 }
 
-export const MESH_DEFAULTS = {
-  cluster: 'rollcall',
-  join: [],
-  requireSeedMajority: false,
-  advertise: [],
-  ...DIAL_DEFAULTS,
-  memberGraceMs: 10_000,
-  watchdogPeriodMs: 2_000,
-  maxGossipBytes: 256 * 1024 + 4_096,
-  maxMessageBytes: 2 * 1024 * 1024,
-  channelStallMs: 30_000,
-} as const satisfies Required<Omit<MeshOptions, 'stateFile'>>
+const waitOf = (leastMs: number): Rule => whole(leastMs, MAX_TIMER_MS)
 
-export const NODE_DEFAULTS = {
-  listen: '127.0.0.1:0',
-  allow: [],
-  maxPendingConnections: 200,
-  maxHandshakesPerSecond: 50,
-} as const satisfies Partial<Libp2pTransportOptions>
+const MESH_OPTIONS = {
+  cluster: [
+    matching(/^[\p{L}\p{N}._-]{1,64}$/u, 'must be 1 to 64 letters, digits, ".", "_" or "-"'),
+    'rollcall',
+  ],
+  join: [ANY, []],
+  requireSeedMajority: [FLAG, false],
+  advertise: [ANY, []],
+  dialTimeoutMs: [waitOf(100), DIAL_DEFAULTS.dialTimeoutMs],
+  maxBackoffMs: [waitOf(100), DIAL_DEFAULTS.maxBackoffMs],
+  fullMeshNodes: [whole(1, 1_000), DIAL_DEFAULTS.fullMeshNodes],
+  largeDegree: [whole(3, 100), DIAL_DEFAULTS.largeDegree],
+  memberGraceMs: [waitOf(100), 10_000],
+  watchdogPeriodMs: [waitOf(50), 2_000],
+  maxGossipBytes: [whole(1_024, 3 * 1024 * 1024), 256 * 1024 + 4_096],
+  maxMessageBytes: [whole(1_024, 64 * 1024 * 1024), 2 * 1024 * 1024],
+  channelStallMs: [waitOf(100), 30_000],
+} as const satisfies OptionTable<MeshOptions>
+
+const NODE_OPTIONS = {
+  listen: [ANY, '127.0.0.1:0'],
+  allow: [ANY, []],
+  identityFile: [matching(/./s, 'must be a path')],
+  maxPendingConnections: [whole(1, 10_000), 200],
+  maxHandshakesPerSecond: [whole(1, 10_000), 50],
+} as const satisfies OptionTable<Libp2pTransportOptions>
+
+export const MESH_DEFAULTS = defaultsOf(MESH_OPTIONS)
+
+export const NODE_DEFAULTS = defaultsOf(NODE_OPTIONS)
 
 /** An entry of the option `join`. Reports use its `text`. */
 export type JoinEntry = JoinAddress | { readonly text: string; readonly find: JoinFunction }
 
-export interface ResolvedMesh {
-  readonly cluster: string
+export interface ResolvedMesh extends Omit<Resolved<MeshOptions, typeof MESH_OPTIONS>, 'join' | 'advertise'> {
   readonly join: readonly JoinEntry[]
-  readonly requireSeedMajority: boolean
   /** For each address, one multiaddr for each port of its range. */
   readonly advertise: readonly (readonly string[])[]
   readonly stateFile: string | undefined
-  readonly dialTimeoutMs: number
-  readonly maxBackoffMs: number
-  readonly memberGraceMs: number
-  readonly watchdogPeriodMs: number
-  readonly fullMeshNodes: number
-  readonly largeDegree: number
-  readonly maxGossipBytes: number
-  readonly maxMessageBytes: number
-  readonly channelStallMs: number
 }
 
 export interface ResolvedNode {
@@ -236,12 +249,6 @@ export interface ResolvedNode {
 
 const invalid = (option: string, value: unknown, rule: string): RollcallError =>
   argumentError(`option ${option}`, value, rule, 'ROLLCALL_INVALID_OPTION')
-
-function parseInteger(option: string, value: number, min: number, max: number): number {
-  const isValid = Number.isInteger(value) && value >= min && value <= max
-  if (!isValid) throw invalid(option, value, `must be a whole number from ${String(min)} to ${String(max)}`)
-  return value
-}
 
 function parseList(option: string, value: string | readonly string[]): readonly string[] {
   const values: unknown = typeof value === 'string' ? [value] : value
@@ -293,51 +300,32 @@ const MIN_SECRET_BYTES = 16
 
 /** Checks the options and adds the defaults. Throws `ROLLCALL_INVALID_OPTION` or `ROLLCALL_INVALID_ADDRESS`. */
 export function resolveMeshOptions(options: MeshOptions): ResolvedMesh {
-  const given = { ...MESH_DEFAULTS, ...definedOptions(options) }
-  const { cluster, requireSeedMajority } = given
-  if (typeof cluster !== 'string') throw invalid('cluster', cluster, 'must be a string')
-  if (!/^[\p{L}\p{N}._-]{1,64}$/u.test(cluster))
-    throw invalid('cluster', cluster, 'must be 1 to 64 letters, digits, ".", "_" or "-"')
-  if (typeof requireSeedMajority !== 'boolean')
-    throw invalid('requireSeedMajority', requireSeedMajority, 'must be true or false')
-  const ms = (option: keyof typeof MESH_DEFAULTS, min: number): number =>
-    parseInteger(option, given[option] as number, min, MAX_TIMER_MS)
+  const given = readTable(MESH_OPTIONS, options, invalid)
   return {
-    cluster,
+    ...given,
     join: parseJoin(given.join),
-    requireSeedMajority,
     advertise: parseList('advertise', given.advertise).map(parseAdvertisedAddress),
     stateFile: parsePath('stateFile', options.stateFile),
-    dialTimeoutMs: ms('dialTimeoutMs', 100),
-    maxBackoffMs: ms('maxBackoffMs', 100),
-    memberGraceMs: ms('memberGraceMs', 100),
-    watchdogPeriodMs: ms('watchdogPeriodMs', 50),
-    fullMeshNodes: parseInteger('fullMeshNodes', given.fullMeshNodes, 1, 1_000),
-    largeDegree: parseInteger('largeDegree', given.largeDegree, 3, 100),
-    maxGossipBytes: parseInteger('maxGossipBytes', given.maxGossipBytes, 1_024, 3 * 1024 * 1024),
-    maxMessageBytes: parseInteger('maxMessageBytes', given.maxMessageBytes, 1_024, 64 * 1024 * 1024),
-    channelStallMs: ms('channelStallMs', 100),
   }
 }
 
 /** Checks the options and adds the defaults. Throws `ROLLCALL_INVALID_OPTION` or `ROLLCALL_INVALID_ADDRESS`. */
 export function resolveNodeOptions(options: Libp2pTransportOptions): ResolvedNode {
-  const given = { ...NODE_DEFAULTS, ...definedOptions(options) }
-  const { listen, maxPendingConnections, maxHandshakesPerSecond } = given
-  const { identityFile, secret, fallbackSecret } = options
+  const { listen, identityFile, maxPendingConnections, maxHandshakesPerSecond } = readTable(
+    NODE_OPTIONS,
+    options,
+    invalid,
+  )
+  const { secret, fallbackSecret } = options
   if (fallbackSecret !== undefined && secret === undefined)
     throw invalid('fallbackSecret', '(hidden)', 'needs the option secret')
   const fallbackSecrets = fallbackSecret === undefined ? [] : parseSecrets('fallbackSecret', fallbackSecret)
-  if (identityFile !== undefined) {
-    if (typeof identityFile !== 'string' || identityFile === '')
-      throw invalid('identityFile', identityFile, 'must be a path')
-  }
   return {
     listen: parseListen(listen, options.advertise),
     identityFile,
     access: new Access({ secrets: [], fallbackSecrets, allow: undefined, ...resolveAccess(options) }),
-    maxPendingConnections: parseInteger('maxPendingConnections', maxPendingConnections, 1, 10_000),
-    maxHandshakesPerSecond: parseInteger('maxHandshakesPerSecond', maxHandshakesPerSecond, 1, 10_000),
+    maxPendingConnections,
+    maxHandshakesPerSecond,
   }
 }
 
@@ -388,10 +376,4 @@ export async function checkStateFile({ stateFile }: ResolvedMesh, identityFile?:
   if (isIdentity) throw invalid('stateFile', stateFile, 'must not be the same file as identityFile')
   if (await isOccupied(stateFile))
     throw invalid('stateFile', stateFile, 'must be the path of a file, but something else is there')
-}
-
-/** Drops undefined options, so that `{ cluster: undefined }` means the default. */
-function definedOptions<T extends object>(options: T): { [K in keyof T]?: Exclude<T[K], undefined> } {
-  const entries = Object.entries(options).filter(([, value]) => value !== undefined)
-  return Object.fromEntries(entries) as { [K in keyof T]?: Exclude<T[K], undefined> }
 }

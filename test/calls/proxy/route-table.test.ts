@@ -81,6 +81,8 @@ test.each([
   [{ service: 's', path: '/b', requirement: 'soon' }, 'soon'],
   [{ service: 's', keyHeader: 'x-user' }, "works with the balances 'hash' and 'owner' only"],
   [{ service: 's', keyQuery: 'doc' }, "works with the balances 'hash' and 'owner' only"],
+  [{ service: 's', balance: 'Owner', keyQuery: 'doc' }, 'The option balance is "Owner"'],
+  [{ service: 's', keyQuery: 'a&b' }, 'must be the name of a query parameter'],
   [{ service: 's', keySegment: 1 }, "works with the balances 'hash' and 'owner' only"],
   [{ service: 's', balance: 'hash', keyHeader: 'x user' }, 'must be the name of a header'],
   [{ service: 's', balance: 'hash', keyQuery: '' }, 'The option keyQuery is ""'],

@@ -3,6 +3,7 @@ import { runCommand, failureOf } from '../../../src/console/server/remote-comman
 import { RollcallError } from '../../../src/base/errors.ts'
 import type { Registry } from '../../../src/registry/registry.ts'
 import type { Instance } from '../../../src/registry/api/types.ts'
+import { createPubSub } from '../../../src/pubsub/index.ts'
 import { startRegistry } from '../fixtures.ts'
 
 type Values = AsyncIterator<unknown, undefined>
@@ -40,6 +41,16 @@ test('services returns all services, or filters them by name or node', async () 
   expect(await versions({ name: 'Orders', node: 'other' })).toEqual([])
   expect(await versions({ node: 'billing-1' })).toHaveLength(3)
   expect(await versions({ node: 'other' })).toEqual([])
+})
+
+test('a tracker without a registry answers pubsubs, but no question about services', async () => {
+  const { tracker } = await startRegistry()
+  createPubSub(tracker, { name: 'chat' })
+  expect(await run(tracker, 'pubsubs')).toMatchObject([
+    { name: 'chat', members: [{ nodeName: 'billing-1' }] },
+  ])
+  expect(await run(tracker, 'pubsubs', { name: 'other', timeoutMs: 2_000 })).toEqual([])
+  await expect(run(tracker, 'history')).rejects.toThrow('needs a registry')
 })
 
 test('nodes, lookup and explain return the same as the registry', async () => {

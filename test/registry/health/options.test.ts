@@ -1,11 +1,14 @@
 import { describe, expect, test } from 'vitest'
-import {
-  HEALTH_DEFAULTS,
-  PROBE_DEFAULTS,
-  resolveHealthOptions,
-  STARTUP_DEFAULTS,
-} from '../../../src/registry/health/options.ts'
+import { resolveHealthOptions } from '../../../src/registry/health/options.ts'
 
+const PROBE_DEFAULTS = {
+  periodMs: 10_000,
+  timeoutMs: 1_000,
+  rise: 1,
+  fall: 3,
+  initialDelayMs: 0,
+  jitter: 0.1,
+}
 const check = (): boolean => true
 const resolve = (options: object) => resolveHealthOptions(options)
 const MAX_TIMER_MS = 2 ** 31 - 1
@@ -19,21 +22,12 @@ test('a check alone gets the defaults, and an undefined option counts as absent'
     liveness: undefined,
     readiness: undefined,
     capabilities: new Map(),
-    ...HEALTH_DEFAULTS,
+    maxRecoveryDelayMs: 1_000,
   })
 })
 
 test('the defaults are those of Kubernetes, and allow five minutes to start', () => {
-  expect(PROBE_DEFAULTS).toEqual({
-    periodMs: 10_000,
-    timeoutMs: 1_000,
-    rise: 1,
-    fall: 3,
-    initialDelayMs: 0,
-    jitter: 0.1,
-  })
   expect(resolve({ startup: check }).startup).toEqual({ check, ...PROBE_DEFAULTS, fall: 30 })
-  expect(STARTUP_DEFAULTS.fall * STARTUP_DEFAULTS.periodMs).toBe(300_000)
 })
 
 test('a timeout may be longer than the period', () => {

@@ -1,11 +1,13 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { PROBE_DEFAULTS, type ResolvedProbe } from '../../../src/registry/health/options.ts'
+import { resolveHealthOptions, type ResolvedProbe } from '../../../src/registry/health/options.ts'
 import { addResult, NO_RESULTS, Probe, type Verdict } from '../../../src/registry/health/probe.ts'
 import type { Check } from '../../../src/registry/health/types.ts'
 import { SeededRandom } from '../../../src/testing/random.ts'
 import { nextUncaught } from '../../tracker/uncaught.ts'
 import { fixedRandom, CountingClock, scriptedCheck } from './fixtures.ts'
+
+const PROBE_DEFAULTS = resolveHealthOptions({ liveness: () => true }).liveness
 
 /** A probe and the results of its runs. `!` marks a new verdict. */
 function createProbe(

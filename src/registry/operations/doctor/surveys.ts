@@ -1,8 +1,7 @@
-import { checkGiven, checkSignal } from '../../../base/checks.ts'
+import { readAll, SIGNAL, between } from '../../../base/option-table.ts'
 import { RollcallError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/time/clock.ts'
 import { beforeAbort } from '../../../base/time/waits.ts'
-import { checkOptions } from '../../../base/validation.ts'
 import { freeze } from '../../../tracker/diagnostics/diagnostics.ts'
 import { localNodeOf, type LocalNode } from '../../../tracker/local-node.ts'
 import type { Tracker } from '../../../tracker/tracker.ts'
@@ -23,6 +22,8 @@ export const MIN_SURVEY_MS = 500
 const MAX_RUNNING = 4
 /** Time between the starts of two examinations. Other nodes would refuse more requests. */
 const SPACING_MS = 500
+
+const OPTIONS = { timeoutMs: [between(MIN_TIMEOUT_MS, MAX_TIMEOUT_MS)], signal: [SIGNAL] } as const
 
 const byTracker = new WeakMap<Tracker, Surveys>()
 
@@ -70,10 +71,7 @@ export class Surveys {
     share: number,
     run: (timeoutMs: number) => Promise<Result>,
   ): Promise<Result> {
-    checkOptions(options, ['timeoutMs', 'signal'])
-    checkGiven('timeoutMs', options.timeoutMs, timeoutFault)
-    checkSignal(options.signal)
-    const { timeoutMs = share * this.#defaultTimeoutMs(), signal } = options
+    const { timeoutMs = share * this.#defaultTimeoutMs(), signal } = readAll(OPTIONS, options)
     signal?.throwIfAborted()
     const result = running.getOrInsertComputed(timeoutMs, () => {
       if (running.size < MAX_RUNNING) return run(timeoutMs).finally(() => running.delete(timeoutMs))
@@ -100,8 +98,3 @@ export class Surveys {
     return () => calledAt + timeoutMs - this.#clock.now()
   }
 }
-
-const timeoutFault = (ms: unknown): string | undefined =>
-  typeof ms === 'number' && ms >= MIN_TIMEOUT_MS && ms <= MAX_TIMEOUT_MS
-    ? undefined
-    : `must be a number from ${MIN_TIMEOUT_MS} to ${MAX_TIMEOUT_MS}`

@@ -1,6 +1,5 @@
+import { readAll } from '../../../base/option-table.ts'
 import type { NodeId } from '../../../core/frame.ts'
-import { checkGiven } from '../../../base/checks.ts'
-import { checkOptions } from '../../../base/validation.ts'
 import { checkName } from '../../lookup/query.ts'
 import type { Journal } from './journal.ts'
 import {
@@ -41,10 +40,7 @@ export function readHistory(
   options: HistoryOptions = {},
 ): readonly JournalRecord[] {
   if (service !== undefined) checkName('The name of the service', service)
-  checkOptions(options, ['since', 'limit'])
-  const { since = 0, limit = DEFAULT_LIMIT } = options
-  checkGiven('since', since, momentFault)
-  checkGiven('limit', limit, limitFault)
+  const { since, limit } = readAll({ since: [momentFault, 0], limit: [limitFault, DEFAULT_LIMIT] }, options)
   const isAll = service === undefined
   const items = inOrder(journal.steps(), journal.notes()).filter(({ at }) => at >= since)
   return lastRecords(items, { service, hasNode: () => isAll, hasGeneral: isAll }, limit)

@@ -1,4 +1,4 @@
-import { checkGiven } from '../../../base/checks.ts'
+import { readTable } from '../../../base/option-table.ts'
 import { argumentError, checkOptions } from '../../../base/validation.ts'
 import { explainService } from '../../lookup/explain.ts'
 import { LOOKUP_FIELDS, readQuery, type Query, type QueryContext } from '../../lookup/query.ts'
@@ -25,7 +25,7 @@ export function explainPast(
   checkOptions(options, WHY_FIELDS)
   const now = present.clock.wallNow()
   const { at = now, ...lookup } = options
-  checkGiven('at', at, momentFault)
+  readTable({ at: [momentFault] }, { at })
   if (at > now)
     throw argumentError('The option at', at, `must not be in the future: it is ${timeOf(now)} on this node`)
   const query = readQuery(present.queries, service, requirement, lookup)

@@ -1,3 +1,6 @@
+import { hasSubscribers } from 'node:diagnostics_channel'
+import { once } from 'node:events'
+import { connect, createServer } from 'node:http2'
 import { promisify } from 'node:util'
 import {
   Client,
@@ -126,4 +129,18 @@ test('a server that is given to serve during a shutdown is shut down too', async
   void registry.shutdown()
   expect((await serve(registry, { ...SERVICE, address }, server)).ready).toBe(false)
   expect(() => server.bindAsync(address, undefined as never, () => undefined)).toThrow(/after shutdown/)
+})
+
+test('other requests over HTTP/2 are left alone, and nothing follows the streams after the last registry', async () => {
+  const ends = [new AbortController(), new AbortController()]
+  for (const { signal } of ends) grpcParticipant(new Server(), () => 1, signal)
+  const server = createServer((_, response) => response.end()).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const session = connect(`http://127.0.0.1:${server.address().port}`)
+  onTestFinished(() => void (session.destroy(), server.close()))
+  expect(await once(session.request().resume(), 'response')).toContainEqual(
+    expect.objectContaining({ ':status': 200 }),
+  )
+  const followed = ends.map((end) => (end.abort(), hasSubscribers('http2.server.stream.start')))
+  expect(followed).toEqual([true, false])
 })
