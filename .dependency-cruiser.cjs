@@ -2,7 +2,7 @@
 
 /** What the parts outside the registry may know of it: its public types, and its checks. */
 const REGISTRY_API =
-  '^src/registry/(api/.*|registry|operations/(doctor|journal)/types|definition/(address|validation))\\.ts$'
+  '^src/registry/(api/.*|registry|internals|operations/(doctor|journal)/types|definition/(address|validation))\\.ts$'
 
 /** The parts that only a sub-path of the package, or the command, loads. */
 const FACES = 'metrics|questions|console|http|page|cli|calls|docker|presence|pubsub|service'
@@ -78,7 +78,7 @@ module.exports = {
       [
         '^src/core/',
         '^src/tracker/',
-        '^(node:)?(async_hooks|diagnostics_channel|events|http|http2|net|tls)$',
+        '^(node:)?(async_hooks|diagnostics_channel|events|http|http2|net|tls|util)$',
         '^node_modules/(@types/)?semver/',
       ],
       'health',

@@ -163,7 +163,8 @@ export class Registrar extends Emitter<RegistrarEvents> implements Disposable {
 
   #reconcile(id: string): void {
     const { tracker, closed } = this.#registry
-    if (this.#presence === undefined || closed || this.#registry.lifecycle.state === 'draining') return
+    if (this.#presence === undefined || closed || this.#registry.internals.lifecycle.state === 'draining')
+      return
     const isSecond = tracker.getByKey(TOPIC, this.#presence.key).some(({ node }) => node < tracker.id)
     for (const offer of this.#known.get(id)?.offers.values() ?? []) {
       try {

@@ -33,7 +33,7 @@ export function readSamples(
   const diagnostics = registry.diagnostics()
   const { services, watches } = diagnostics
   const names = new Set(instances.map(({ name }) => name))
-  serviceLabels.update(names, registry.clock.now())
+  serviceLabels.update(names, registry.internals.clock.now())
   const calls = [...counters.calls.read(diagnostics, serviceLabels)]
   return {
     ...readTrackerSamples(registry.tracker, diagnostics, counters),

@@ -19,6 +19,24 @@ const GIVEN_UP = new Error('the sender has given up this stream')
 
 type Ids = Pick<PubSubHello, 'sender' | 'receiver' | 'series'>
 
+/**
+ * | state       | meaning                                                  | next                          |
+ * | ----------- | -------------------------------------------------------- | ----------------------------- |
+ * | `unlinked`  | the node is up, but no neighbour                         | `opening`                     |
+ * | `opening`   | the transport opens a channel                            | `open`, `pausing`             |
+ * | `open`      | the writer has the channel                               | `opening` a socket, `pausing` |
+ * | `pausing`   | the channel has failed, and the next attempt waits       | `unlinked`, `opening`         |
+ * | `down`      | the node is down, so messages are only counted           | `unlinked`, `opening`         |
+ * | `closed`    | the receiver takes no more messages                      |                               |
+ *
+ * `down` and `closed` can follow any other state.
+ */
+type Link =
+  | { readonly is: 'unlinked' | 'down' | 'closed' }
+  | { readonly is: 'opening'; readonly attempt: AbortController }
+  | { readonly is: 'open'; readonly attempt: AbortController; readonly writer: StreamWriter }
+  | { readonly is: 'pausing'; readonly timer: Timer }
+
 /** The way from a sender to one receiver. Messages stay in it until they are confirmed, so a broken channel loses none. */
 export class Outbox {
   readonly node: NodeId
@@ -40,11 +58,7 @@ export class Outbox {
   readonly #silence: SilenceCheck
   /** The stream before the socket. What is on its way there may still arrive, until the socket has answered. */
   #retired: Channel | undefined
-  /** `down`: it only counts messages, until the node returns. `closed`: the receiver takes no more. */
-  #state: 'up' | 'down' | 'closed' = 'up'
-  #opening: AbortController | undefined
-  #writer: StreamWriter | undefined
-  #retry: Timer | undefined
+  #link: Link = { is: 'unlinked' }
   #failures = 0
   #attempts = 0
   /** The part of the silence that came before this channel, ms. */
@@ -67,7 +81,15 @@ export class Outbox {
 
   /** Whether it needs a connection to its node. */
   get isWanted(): boolean {
-    return this.#state === 'up'
+    return this.#link.is !== 'down' && this.#link.is !== 'closed'
+  }
+
+  get #writer(): StreamWriter | undefined {
+    return this.#link.is === 'open' ? this.#link.writer : undefined
+  }
+
+  get #attempt(): AbortController | undefined {
+    return 'attempt' in this.#link ? this.#link.attempt : undefined
   }
 
   get isMissing(): boolean {
@@ -103,7 +125,7 @@ export class Outbox {
 
   /** Sends the end mark after the last message. Resolves when the receiver has it, or makes no progress. */
   end(): Promise<void> | undefined {
-    if (this.#state !== 'up' || this.#patience.isOver) return undefined
+    if (!this.isWanted || this.#patience.isOver) return undefined
     const ended = new Promise<void>((resolve) => (this.#onEnd = resolve))
     if (this.#writer !== undefined) this.#writer.mark = 'due'
     this.#watch()
@@ -113,7 +135,7 @@ export class Outbox {
 
   /** The node is up. Returns the number of messages that it has missed since it went down. */
   returned(): number {
-    const missed = this.#state === 'down' ? this.missed : 0
+    const missed = this.#link.is === 'down' ? this.missed : 0
     this.missed = 0
     this.#connect()
     return missed
@@ -121,8 +143,8 @@ export class Outbox {
 
   /** Opens a stream if the node is a neighbour. */
   #connect(): void {
-    if (this.#state === 'closed' || this.#opening !== undefined || this.#retry !== undefined) return
-    this.#state = 'up'
+    if (this.#link.is !== 'unlinked' && this.#link.is !== 'down') return
+    this.#link = { is: 'unlinked' }
     if (this.#local.pubsub.parts.transport.neighbours().includes(this.node)) void this.#run()
     this.#watch()
   }
@@ -137,22 +159,21 @@ export class Outbox {
 
   /** Drops all messages, and returns their number. */
   giveUp(state: 'down' | 'closed', keeps?: Channel): number {
-    if (this.#state === 'closed') return 0
+    if (this.#link.is === 'closed') return 0
     const { length } = this.queue
-    this.#state = state
     this.isUnserved = state === 'closed' && length === this.queue.end
     this.queue.confirm(this.queue.end)
-    this.#hangUp(keeps)
+    this.#hangUp(keeps, state)
     this.#patience.reset()
     this.#release()
     return length
   }
 
-  /** Lets the time run while the receiver owes something. */
+  /** Starts the deadline if this outbox waits for the receiver: for a channel, for a receipt, or for the answer to its end mark. */
   #watch(): void {
     const isAwaited = this.queue.awaited > 0 || this.#onEnd !== undefined
     const isOwed = isAwaited || this.isMissing || this.#writer?.isAsking === true
-    const hasMoreToEnd = !this.#patience.isOver || this.#opening !== undefined
+    const hasMoreToEnd = !this.#patience.isOver || this.#attempt !== undefined
     if (this.isWanted && isOwed && hasMoreToEnd) this.#patience.expect()
   }
 
@@ -162,7 +183,7 @@ export class Outbox {
       silentMs >= Math.max(this.#local.options.downPeriodMs, 2 * PROGRESS_LIMIT_MS) ||
       (this.#writer?.channel.isSocket === true && this.#silence.blamesSocket(silentMs))
     if (this.#patience.isOver) this.#release()
-    if (isStuck && this.#opening !== undefined) this.#reopen()
+    if (isStuck && this.#attempt !== undefined) this.#reopen()
     this.#watch()
   }
 
@@ -171,9 +192,9 @@ export class Outbox {
     this.#onEnd?.()
   }
 
-  #hangUp(keeps?: Channel): void {
-    this.#retry?.cancel()
-    this.#opening?.abort(GIVEN_UP)
+  #hangUp(keeps?: Channel, next: 'unlinked' | 'down' | 'closed' = 'unlinked'): void {
+    if (this.#link.is === 'pausing') this.#link.timer.cancel()
+    this.#attempt?.abort(GIVEN_UP)
     this.#writer?.stop()
     if (this.#writer?.channel !== keeps) this.#writer?.channel.abort(GIVEN_UP)
     this.#retired?.abort(GIVEN_UP)
@@ -181,7 +202,7 @@ export class Outbox {
     this.#socket.stop()
     this.#silence.reset()
     this.#unsent = Math.max(this.#unsent, this.#writer?.mayWrite === true ? this.queue.next : 0)
-    this.#retry = this.#opening = this.#writer = undefined
+    this.#link = { is: next }
     this.queue.rewind()
   }
 
@@ -209,24 +230,25 @@ export class Outbox {
   }
 
   async #run(socket?: Channel): Promise<void> {
-    const opening = (this.#opening = new AbortController())
+    const attempt = new AbortController()
+    this.#link = { is: 'opening', attempt }
     this.#earlierSilenceMs = this.#patience.silentMs
     try {
       const { transport } = this.#local.pubsub.parts
-      const channel = socket ?? (await transport.open(this.node, 'pubsub', opening.signal))
-      if (this.#opening === opening) await this.#converse(channel)
+      const channel = socket ?? (await transport.open(this.node, 'pubsub', attempt.signal))
+      if (this.#attempt === attempt) await this.#converse(channel, attempt)
       else channel.abort(GIVEN_UP)
     } catch (error) {
-      if (this.#opening === opening) this.failure = toError(error)
+      if (this.#attempt === attempt) this.failure = toError(error)
     }
-    if (this.#opening !== opening) return
+    if (this.#attempt !== attempt) return
     this.#hangUp()
     this.#watch()
     const pauseMs = backoff(RETRY_MS.first, RETRY_MS.most, this.#failures++)
-    this.#retry = this.#local.clock.setTimer(() => this.#reopen(), pauseMs)
+    this.#link = { is: 'pausing', timer: this.#local.clock.setTimer(() => this.#reopen(), pauseMs) }
   }
 
-  async #converse(channel: Channel): Promise<void> {
+  async #converse(channel: Channel, attempt: AbortController): Promise<void> {
     const { clock, pubsub } = this.#local
     const earlierMs = this.#earlierAt === undefined ? undefined : Math.ceil(clock.now() - this.#earlierAt)
     const counts = { first: this.queue.first, unsent: this.#unsent, leftOut: this.leftOut }
@@ -234,7 +256,7 @@ export class Outbox {
     const writer = new StreamWriter(clock, channel, this.queue, hello)
     if (this.#onEnd !== undefined) writer.mark = 'due'
     this.failure = undefined
-    this.#writer = writer
+    this.#link = { is: 'open', attempt, writer }
     for await (const bytes of channel.messages) {
       if (this.#writer !== writer) return
       pubsub.parts.heard(this.node, channel)

@@ -3,9 +3,7 @@ import type { Subscription } from '../base/subscription.ts'
 import { keyOfVersion, shareClass } from '../base/copies.ts'
 import { RollcallError } from '../base/errors.ts'
 import { Emitter } from '../base/emitter.ts'
-import type { Clock } from '../base/time/clock.ts'
 import { surveysOf } from './operations/doctor/surveys.ts'
-import { unreadyReasonOf, whyNotJoined, type UnreadyReason } from '../tracker/knowledge/reasons.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import type { AnyTopics, NodeInfo } from '../tracker/types.ts'
 import { callOptionsOf } from './definition/definition.ts'
@@ -13,7 +11,7 @@ import { diagnose, type RegistryDiagnostics } from './diagnostics.ts'
 import type { Examination, ExamineOptions, PubSubStatus } from './operations/doctor/types.ts'
 import { REGISTRY_EVENTS, type RegistryEvents } from './api/events.ts'
 import { readHistory } from './operations/journal/history.ts'
-import type { NodeState, RegistryNode } from './api/node.ts'
+import type { RegistryNode } from './api/node.ts'
 import type { Hold, HoldOptions } from './api/holds.ts'
 import type { Levers } from './api/levers.ts'
 import type {
@@ -24,11 +22,8 @@ import type {
   WhyOptions,
 } from './operations/journal/types.ts'
 import type { Dependent } from './lifecycle/dependents.ts'
-import type { Lifecycle } from './lifecycle/lifecycle.ts'
 import type { ShutdownOptions } from './lifecycle/options.ts'
-import type { StopRequests } from './lifecycle/stop-requests.ts'
 import type { CachedResolver, CachedResolverOptions } from './lookup/cached-resolver.ts'
-import type { Lookups } from './lookup/lookups.ts'
 import type {
   Explanation,
   FilterOptions,
@@ -39,11 +34,12 @@ import type {
   WaitOptions,
 } from './api/lookups.ts'
 import { splitReloadOptions, type ReloadOptions, type ResolvedRegistryBehaviour } from './options.ts'
+import { internalsOf, type RegistryInternals } from './internals.ts'
 import { RegistryParts } from './parts.ts'
 import type { RegistrationHandle } from './registration/handle.ts'
-import type { RegisterOptions, ServedOptions } from './registration/registrations.ts'
+import type { RegisterOptions } from './registration/registrations.ts'
 import { subscribe, type ServiceEvent } from './subscription.ts'
-import type { CallOptions, Instance, ServiceDefinition, ServiceRef, ServiceSpec } from './api/types.ts'
+import type { CallOptions, Instance, ServiceRef, ServiceSpec } from './api/types.ts'
 import type { ServiceWatch, WatchOptions } from './api/watches.ts'
 import { openWatch } from './watch/watch.ts'
 import { explainPast } from './operations/journal/why.ts'
@@ -61,6 +57,7 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
   /** The tracker underneath: topics of your own, node events, counters. */
   readonly tracker: Tracker<Topics>
   readonly #parts: RegistryParts
+  readonly #internals: RegistryInternals
 
   /** @internal Use `createRegistry`. */
   constructor(local: RegistryNode, options: ResolvedRegistryBehaviour) {
@@ -71,6 +68,7 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
       isHeard: (event) => this.listenerCount(event) > 0,
       dispatch: (event, ...payload) => void this.dispatch(event, ...payload),
     })
+    this.#internals = internalsOf(this.#parts)
     this.#parts.start()
   }
 
@@ -98,28 +96,8 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
   }
 
   /** @internal */
-  get clock(): Clock {
-    return this.#parts.clock
-  }
-
-  /** @internal */
-  get local(): NodeState {
-    return this.#parts.local
-  }
-
-  /** @internal */
-  get lifecycle(): Lifecycle {
-    return this.#parts.lifecycle
-  }
-
-  /** @internal */
-  get stopRequests(): StopRequests {
-    return this.#parts.stopRequests
-  }
-
-  /** @internal */
-  get lookups(): Pick<Lookups, 'selectorOfCalls' | 'follow'> {
-    return this.#parts.lookups
+  get internals(): RegistryInternals {
+    return this.#internals
   }
 
   /** Counts the changes that this node has applied. Log lines and the records of `history` have the same numbers. */
@@ -144,26 +122,7 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
 
   /** True while everything known of other nodes may be old: this node is isolated, frozen, or behind. */
   get degraded(): boolean {
-    return this.frozen || this.#parts.index.nodes.isDegraded || !this.local.knowledge.has('caughtUp')
-  }
-
-  /** @internal Undefined: the node is ready. */
-  get unreadyReason(): UnreadyReason | undefined {
-    return unreadyReasonOf(this.#parts.local)
-  }
-
-  /**
-   * @internal Why a list of the instances would mislead a tool that replaces its own list with it. Undefined if it would not.
-   * A node that cannot join hides the instances that it knows for a short time only.
-   *
-   * The feeds answer 503 meanwhile. A node that knows any instance answers 10 s after its start even if it has not joined,
-   * or after 30 s at the latest if its join is still under way.
-   */
-  get whyListIsIncomplete(): string | undefined {
-    const why = this.whyNotJoined
-    return why !== undefined && this.local.knowledge.has('feeds') && this.services().length > 0
-      ? undefined
-      : why
+    return this.frozen || this.#parts.index.nodes.isDegraded || !this.#parts.local.knowledge.has('caughtUp')
   }
 
   /**
@@ -207,16 +166,6 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
   register<M extends object>(spec: ServiceSpec<M>, options: RegisterOptions = {}): RegistrationHandle {
     this.#checkOpen()
     return this.#parts.registrations.register(spec as ServiceSpec, options)
-  }
-
-  /** @internal See `Registrations.serve`. */
-  registerServed(definition: ServiceDefinition, options: ServedOptions): RegistrationHandle {
-    return this.#parts.registrations.serve(definition, options)
-  }
-
-  /** @internal For people. Undefined unless this node is still joining. */
-  get whyNotJoined(): string | undefined {
-    return whyNotJoined(this.#parts.local)
   }
 
   /** The registrations of this process, oldest first. */
@@ -299,16 +248,6 @@ export class Registry<Topics = AnyTopics> extends Emitter<RegistryEvents> {
   hold(service: ServiceRef, key: string, options: HoldOptions): Promise<Hold | undefined>
   hold(service: ServiceRef, key: string, options: HoldOptions = {}): Promise<Hold | undefined> {
     return this.#parts.holds.hold(service, key, options)
-  }
-
-  /** @internal Why this lookup finds nothing, as sentences for an error. */
-  whyMissed(service: ServiceRef, requirement?: string, options?: LookupOptions): string[] {
-    return this.#parts.lookups.whyMissed(service, requirement, options)
-  }
-
-  /** @internal Whether a service with this name has lost its last ready instance, however long ago. */
-  hasLost(name: string): boolean {
-    return this.#parts.unavailable.has(name)
   }
 
   /** Prepares a lookup that is repeated often: its `next()` is the fastest way to ask. Throws as `lookup`. */

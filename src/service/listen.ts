@@ -24,7 +24,7 @@ const NO_SUCH_ADDRESS = ['EADDRNOTAVAIL', 'EAFNOSUPPORT', 'EPROTONOSUPPORT']
 const FREE_PORT_ATTEMPTS = 10
 
 /** Returns a server for `host`. Without one, the server is open to the networks that can reach its node. */
-export function serverFor({ tracker, local }: Registry, host: string | undefined): Unbound {
+export function serverFor({ tracker, internals: { local } }: Registry, host: string | undefined): Unbound {
   if (host !== undefined) return serverAt(host)
   const { isOnAllInterfaces = false, listenHosts = [] } = local.transport
   if (isOnAllInterfaces) return serverAt(undefined)

@@ -32,7 +32,7 @@ export function noteService(server: AnyServer, name: string): void {
 
 /** Starts an HTTP server, for whose requests and handlers a stop waits. Rejects with `ROLLCALL_START_FAILED`. */
 export async function startServer(
-  { clock, lifecycle, tracker }: Registry,
+  { tracker, internals: { clock, lifecycle } }: Registry,
   service: string,
   handler: GuardedHandler,
   probes: Probes | undefined,

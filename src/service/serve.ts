@@ -55,7 +55,7 @@ export async function serve<Metadata extends object>(
   options: ServeOptions = {},
 ): Promise<RegistrationHandle> {
   checkRegistry(registry)
-  const service = defineWithin(definition as ServiceSpec, registry.local.options.maxMetaBytes)
+  const service = defineWithin(definition as ServiceSpec, registry.internals.local.options.maxMetaBytes)
   const isOwn = typeof handler === 'function'
   if (!isOwn && !isServer(handler) && !isGrpcServer(handler)) {
     const rule =
@@ -70,7 +70,7 @@ export async function serve<Metadata extends object>(
   let registration: RegistrationHandle | undefined
   let served: RegistrationHandle | undefined
   const probes = { '/healthz': () => !registry.closed, '/readyz': () => served?.ready === true }
-  const { simulatedHttp } = registry.local.transport
+  const { simulatedHttp } = registry.internals.local.transport
   if (!isOwn && isServer(handler)) simulatedHttp?.refuseRealServer()
   const simulated = isOwn ? simulatedHttp?.createServer(service.address) : undefined
   const log = (text: string, error?: unknown): void => logError(registry.tracker, text, error)
@@ -86,15 +86,15 @@ export async function serve<Metadata extends object>(
       )
     : { server: handler, close: (): void => undefined }
   if (!isOwn && !isGrpcServer(server) && server.listening) noteService(server, service.name)
-  const endSearch = registry.local.seedSearch.begin()
-  const { lifecycle } = registry
+  const endSearch = registry.internals.local.seedSearch.begin()
+  const { lifecycle } = registry.internals
   const isLate = lifecycle.isShutDown
   let endReport = (): void => undefined
   // Under systemd, a node that is no seed may be the first too. The old process has stopped already, so waiting would protect nothing.
   const isForSeeds = aloneMs === undefined && !isAwaitedBySystemd()
-  registry.local.knowledge.setFirstNodeRule(service.name, { aloneMs, isForSeeds })
+  registry.internals.local.knowledge.setFirstNodeRule(service.name, { aloneMs, isForSeeds })
   try {
-    registration = registry.registerServed(
+    registration = registry.internals.registrations.serve(
       simulated === undefined ? service : { ...service, address: simulated.address },
       { server, isOwn, health },
     )
@@ -113,7 +113,7 @@ export async function serve<Metadata extends object>(
   }
   if (served === undefined) {
     // The code after this call could throw on the closed registry, and so cut the clean-up short.
-    if (lifecycle.isShutDown) await registry.stopRequests.finished
+    if (lifecycle.isShutDown) await registry.internals.stopRequests.finished
     // Not sooner, because another service may still drain on it.
     if (isLate && isGrpcServer(server)) server.tryShutdown(() => undefined)
     else if (isLate && isServer(server) && server.listening) server.close()

@@ -85,7 +85,7 @@ export async function startRegistry<Topics = AnyTopics>(
     // Nothing is awaited after this, so that the listeners which the program adds next miss no event.
     const registry = await createStoppableRegistry(all, stopRequested)
     if (listener?.isFatal === true) return await stopUnused(registry, listener, shutdown)
-    if (listener !== undefined) registry.stopRequests.adopt(listener, shutdown)
+    if (listener !== undefined) registry.internals.stopRequests.adopt(listener, shutdown)
     openConsole?.(registry)
     return registry
   } catch (error) {
@@ -104,7 +104,7 @@ async function stopUnused(
   { after }: ShutdownOptions,
 ): Promise<Registry> {
   // No work was accepted, so there is nothing for `until` to wait for.
-  registry.stopRequests.adopt(listener, { after })
+  registry.internals.stopRequests.adopt(listener, { after })
   await sleep(systemClock, PATIENCE_MS)
   return registry
 }

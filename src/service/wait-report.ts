@@ -18,7 +18,7 @@ export function reportLongWait(registry: Registry, registration: RegistrationHan
   }
   const report = (): void => {
     const { name, version, state, reason } = registration.instance
-    const { whyNotJoined, unreadyReason } = registry
+    const { whyNotJoined, unreadyReason } = registry.internals
     const ofState =
       lastRun === undefined || lastRun.result === 'passed'
         ? `it is ${state}${reason === undefined ? '' : ` (${reason})`}`
@@ -34,7 +34,7 @@ export function reportLongWait(registry: Registry, registration: RegistrationHan
       warn(tracker, `serve still waits for ${name} ${version}: ${causes.join(', and ')}`)
   }
   registry.on('service_probed', onRun)
-  const timer = registry.clock.setTimer(report, REPORT_AFTER_MS)
+  const timer = registry.internals.clock.setTimer(report, REPORT_AFTER_MS)
   return () => {
     timer.cancel()
     registry.off('service_probed', onRun)

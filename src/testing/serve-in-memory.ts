@@ -27,7 +27,7 @@ export function serveInMemory<Metadata extends object>(
   checkRegistry(registry)
   const service = defineService(definition)
   if (typeof handler !== 'function') throw argumentError('The handler', handler, 'must be a function')
-  const { host } = registry.local.transport as Partial<MemoryTransport>
+  const { host } = registry.internals.local.transport as Partial<MemoryTransport>
   if (host === undefined)
     throw new RollcallError(
       'ROLLCALL_INVALID_ARGUMENT',

@@ -162,16 +162,16 @@ describe('a newcomer with a slow link', () => {
     simulate({ seed: 1 }, async (net) => {
       const { registry, warned } = await join(net, 2_000)
       await net.run(31_000)
-      expect([registry.unreadyReason, warned().length]).toEqual([undefined, 1])
+      expect([registry.internals.unreadyReason, warned().length]).toEqual([undefined, 1])
     }))
 
   test('waits for 30 s at most, and then warns once', () =>
     simulate({ seed: 1 }, async (net) => {
       const { registry, warned } = await join(net, 2_000)
       await net.run(29_000)
-      expect(registry.unreadyReason).toBe('joining')
+      expect(registry.internals.unreadyReason).toBe('joining')
       expect(await net.settle(registry.whenReady(), 1_200)).toBe(true)
-      expect([registry.unreadyReason, warned().length]).toEqual([undefined, 1])
+      expect([registry.internals.unreadyReason, warned().length]).toEqual([undefined, 1])
     }))
 })
 
@@ -208,12 +208,12 @@ describe('if the transport asks for more than one node that accepts it', () => {
       expect(votes).toEqual([])
       await SimNode.start({ net, name: 'b', join: [], options: {} })
       await net.run(10_000)
-      expect([votes.length, registry.unreadyReason]).toEqual([1, 'joining'])
+      expect([votes.length, registry.internals.unreadyReason]).toEqual([1, 'joining'])
       const result = registry.whenReady()
       votes[0]!()
       expect(await result).toBe(true)
       await net.run(60_000)
-      expect([votes.length, registry.unreadyReason]).toEqual([1, undefined])
+      expect([votes.length, registry.internals.unreadyReason]).toEqual([1, undefined])
     }))
 
   test('a node that was ready alone stays ready, although nobody had asked it', () =>
@@ -222,6 +222,6 @@ describe('if the transport asks for more than one node that accepts it', () => {
       await net.run(1_000)
       await SimNode.start({ net, name: 'b', join: [simAddress('a')], options: {} })
       await net.until('they have met', 10_000, () => registry.nodes().length > 1)
-      expect([registry.unreadyReason, votes]).toEqual([undefined, []])
+      expect([registry.internals.unreadyReason, votes]).toEqual([undefined, []])
     }))
 })

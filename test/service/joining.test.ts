@@ -110,7 +110,7 @@ test('an instance on a node that has had the entries is ready at once, also whil
     const [node] = await cluster(4, { net })
     await net.settle(node.registry.whenReady())
     net.isolate(node)
-    await net.until('it is isolated', 60_000, () => node.registry.unreadyReason === 'isolated')
+    await net.until('it is isolated', 60_000, () => node.registry.internals.unreadyReason === 'isolated')
     const states: string[] = []
     node.registry.on('service_up', ({ instance }) => states.push(instance.state))
     serve(node.registry, Billing, paid).catch(() => undefined)

@@ -107,9 +107,9 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
   pick(args: experimental.PickArgs): experimental.PickResult {
     const source = this.#source
     // No further snapshot would wake a call that waits.
-    if (source?.registry.lifecycle.allowsCalls !== true)
+    if (source?.registry.internals.lifecycle.allowsCalls !== true)
       return new experimental.UnavailablePicker({ details: 'The registry is closed' }).pick(args)
-    const { knowledge } = source.registry.local
+    const { knowledge } = source.registry.internals.local
     if (knowledge.state.pauses > this.#pauses) {
       const resume = (): void => {
         this.#pauseTimer = undefined
@@ -200,7 +200,7 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
 
   /** If a sync may bring instances that this node lacks, all waiting calls pick again after it. */
   #waitsForSync({ registry }: InstanceSource): boolean {
-    const { knowledge } = registry.local
+    const { knowledge } = registry.internals.local
     if (knowledge.has('calls')) return false
     this.#stopWaiting = knowledge.when('calls', this.#update)
     return true

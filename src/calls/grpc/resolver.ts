@@ -107,7 +107,7 @@ class WatchResolver implements experimental.Resolver {
       const { service, requirement, lookup, watch } = target
       this.#registry.select(service, requirement, lookup)
       // A node that has left learns of no more changes.
-      if (this.#registry.closed && this.#registry.lifecycle.allowsCalls) {
+      if (this.#registry.closed && this.#registry.internals.lifecycle.allowsCalls) {
         this.#report(target, this.#registry.lookupAll(service, requirement, target.filters))
         return
       }

@@ -170,7 +170,7 @@ export class Call {
 
   get #selector(): CallSelector {
     const { service, plan } = this.#request
-    return this.#context.registry.lookups.selectorOfCalls(service, plan.requirement, plan.lookup)
+    return this.#context.registry.internals.lookups.selectorOfCalls(service, plan.requirement, plan.lookup)
   }
 
   /** Chooses the instance for the next attempt. Undefined: call `wait` first. Throws a `CallError`, or as `registry.lookup`. */
@@ -260,9 +260,9 @@ export class Call {
     const [{ registry, oneService }, { service, plan }] = [this.#context, this.#request]
     if (registry.closed) return new RollcallError('ROLLCALL_CLOSED')
     const [code, problem] = miss === undefined ? NO_OTHER : MISSES[miss]
-    const causes = !registry.local.knowledge.has('caughtUp')
+    const causes = !registry.internals.local.knowledge.has('caughtUp')
       ? [STILL_BEHIND]
-      : ((miss && registry.whyMissed(service, plan.requirement, plan.lookup)) ?? [])
+      : ((miss && registry.internals.lookups.whyMissed(service, plan.requirement, plan.lookup)) ?? [])
     return this.#error(code, [problem, ...causes, ...(oneService?.whyNoWait ?? [])].join('. '))
   }
 
@@ -273,7 +273,9 @@ export class Call {
   }
 
   get #expectsSync(): boolean {
-    return !this.#hasWaited && !this.#context.registry.local.knowledge.has('calls') && this.#leftMs > 0
+    return (
+      !this.#hasWaited && !this.#context.registry.internals.local.knowledge.has('calls') && this.#leftMs > 0
+    )
   }
 
   get #mayWaitForInstance(): boolean {
@@ -311,7 +313,7 @@ export class Call {
         ? Math.min(this.#request.plan.timeoutMs ?? SERVICE_DEFAULTS.timeoutMs, this.#leftMs)
         : Math.max(0, Math.min(this.#waitLeftMs(waitsIn), untilRedialMs))
     const timer = setDeadline(this.#context.clock, end, limitMs)
-    const stopWaiting = waitsIn?.wait(end) ?? registry.local.knowledge.when('calls', end)
+    const stopWaiting = waitsIn?.wait(end) ?? registry.internals.local.knowledge.when('calls', end)
     return { cancel }
   }
 

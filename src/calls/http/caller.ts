@@ -62,10 +62,10 @@ export class Caller {
   constructor(registry: Registry, options: ResolvedCallerOptions, oneService?: OneService) {
     // Loading takes time, which the first call should not have to wait for.
     undici()
-    const clock = (this.clock = registry.clock)
+    const clock = (this.clock = registry.internals.clock)
     const budgetOf = forEachService(() => new RetryBudget(options))
     const cutoffOf = forEachService(() => new QueueCutoff())
-    const { unanswered } = registry.lifecycle
+    const { unanswered } = registry.internals.lifecycle
     this.#context = { registry, clock, budgetOf, cutoffOf, oneService }
     this.#parts = { pools: new Pools(registry, options.pool), clock, unanswered, onEnd: this.#onEnd }
   }
@@ -89,7 +89,7 @@ export class Caller {
   }
 
   get #isClosed(): boolean {
-    return this.#closing !== undefined || !this.#context.registry.lifecycle.allowsCalls
+    return this.#closing !== undefined || !this.#context.registry.internals.lifecycle.allowsCalls
   }
 
   /** Starts a call. Never throws: the handler gets every error. */
@@ -150,7 +150,7 @@ export class Caller {
    * although Node has not read that yet.
    */
   #renewConnections(): void {
-    const { pauses } = this.#context.registry.local.knowledge.state
+    const { pauses } = this.#context.registry.internals.local.knowledge.state
     const { fetch } = globalThis
     if ((this.#fetch === fetch && this.#pauses === pauses) || this.#closing !== undefined) return
     this.#pauses = pauses

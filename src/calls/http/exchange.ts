@@ -41,7 +41,7 @@ export const isStream = (body: unknown): body is AsyncIterable<unknown> =>
 export interface ExchangeParts {
   readonly pools: Pools
   readonly clock: Clock
-  readonly unanswered: Registry['lifecycle']['unanswered']
+  readonly unanswered: Registry['internals']['lifecycle']['unanswered']
   readonly onEnd: (exchange: Exchange) => void
 }
 

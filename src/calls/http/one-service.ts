@@ -82,7 +82,7 @@ export class OneService {
     const unsubscribe = registry.watch(this.definition.name, undefined, ANY_INSTANCE).subscribe(this.#wakeAll)
     const detach = registry.attach({ close: () => Promise.resolve().then(this.#wakeAll) })
     // The missing service may run on a seed that is just restarting. So the seeds are dialled often while a call waits.
-    const endSearch = registry.local.seedSearch.begin()
+    const endSearch = registry.internals.local.seedSearch.begin()
     return () => {
       endSearch()
       unsubscribe()

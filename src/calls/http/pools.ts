@@ -64,7 +64,7 @@ export class Pools {
     if (!this.#options.connections) return undefined
     return this.#slots.getOrInsertComputed(
       servername,
-      () => new Slots((onChange) => this.#registry.lookups.follow(onChange)),
+      () => new Slots((onChange) => this.#registry.internals.lookups.follow(onChange)),
     )
   }
 
@@ -101,7 +101,7 @@ export class Pools {
     }
     const options = { ...this.#options, ...OPTIONS_OF_USE[use] }
     const events = { drained: free, unused, closedWhenUsed }
-    const { transport } = this.#registry.local
+    const { transport } = this.#registry.internals.local
     const simulated = transport.simulatedServer?.(origin) as OpenSimulated | undefined
     const connections = simulated?.(options, events) ?? openPool(origin, options, events)
     const made: InstancePool = {

@@ -160,7 +160,7 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
           .flatMap((running) => running)
           .reduce((most, each) => Math.max(most, each.awaitedMs), 0),
     }
-    const { drain } = registry.lifecycle
+    const { drain } = registry.internals.lifecycle
     const close = (): Promise<void> => this.close({ graceMs: Math.min(GRACE_MS, Math.ceil(drain.leftMs)) })
     const removals = [drain.add(this.#participant), registry.attach({ close })]
     void ended.then(() => removals.forEach((remove) => remove()))

@@ -73,7 +73,7 @@ async function startProxy(
     graceMs: graceMs as number | undefined,
     places: { proxy: proxy.url },
     // The shutdown drains the proxy. Without a listener, SIGHUP would end the process meanwhile.
-    stop: () => void registry.stopRequests.finished.then(() => process.off('SIGHUP', reload)),
+    stop: () => void registry.internals.stopRequests.finished.then(() => process.off('SIGHUP', reload)),
   }
 }
 

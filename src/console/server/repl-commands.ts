@@ -71,7 +71,7 @@ function servicesOf(
 ): readonly Instance[] {
   const instances = registry.services(name, options)
   if (name === undefined || instances.length > 0 || options?.node !== undefined) return instances
-  if (registry.hasLost(name)) return instances
+  if (registry.internals.unavailable.has(name)) return instances
   const ofNode = registry.services(undefined, { node: name })
   // Only a terminal has a width. Programs read the output of a script.
   if (ofNode.length > 0 && output.width < Infinity)

@@ -24,7 +24,7 @@ export function discoveryHandlers(registry: Registry): Handlers {
   let hasAnswered = false
   // These tools keep their last list after an error. So once they have one of this node, they must get its changes.
   const ifJoined = (response: HttpResponse): HttpResponse => {
-    const why = hasAnswered ? undefined : registry.whyListIsIncomplete
+    const why = hasAnswered ? undefined : registry.internals.whyListIsIncomplete
     hasAnswered = why === undefined
     if (why === undefined) return response
     const detail = `This node has not joined its cluster: ${why}`

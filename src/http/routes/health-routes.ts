@@ -6,7 +6,8 @@ import type { Handlers } from './route.ts'
 export const healthHandlers = (registry: Registry): Handlers => ({
   health: () => (registry.closed ? json({ status: 'closed' }, 503) : json({ status: 'ok' })),
   readiness: () => {
-    const why = registry.lifecycle.state === 'draining' ? 'closed' : registry.unreadyReason
+    const why =
+      registry.internals.lifecycle.state === 'draining' ? 'closed' : registry.internals.unreadyReason
     return why === undefined ? json({ status: 'ready' }) : json({ status: 'unready', why }, 503)
   },
 })

@@ -57,7 +57,7 @@ export function questionHandlers(registry: Registry): Handlers {
       const found = registry.lookupAll(parameter, query.get('version'), readOptions(query, FILTERS))
       const instances = zone === undefined ? found : found.filter((instance) => instance.zone === zone)
       const degraded =
-        registry.degraded || (instances.length === 0 && !registry.local.knowledge.has('lookups'))
+        registry.degraded || (instances.length === 0 && !registry.internals.local.knowledge.has('lookups'))
       return json({ service: parameter, degraded, instances })
     },
     lookup: (request) => {

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { NodeId } from '../../core/frame.ts'
 import type { Monitor } from '../../tracker/monitors/monitor.ts'
 import type { RegistryNode } from '../api/node.ts'
@@ -33,6 +34,12 @@ export type Awaited =
   /** 2: this node knows an instance that is unknown here. 3 and 4: it has not answered. */
   | { readonly is: 'news' | 'answer'; readonly node: NodeId }
 
+/** Whether this node may take the free keys that the hash gives it. */
+export type Gate =
+  | { readonly is: 'closed'; readonly awaited: Awaited }
+  /** It may, except for the keys that a rival could have taken. `rivals` has the stamps in the roster of each. */
+  | { readonly is: 'open'; readonly stamp: string; readonly rivals: ReadonlyMap<NodeId, string | undefined> }
+
 const FIRST_ANSWERS: Awaited = { is: 'first answers' }
 
 /** At the start of a spell, every rival delays all keys for so long. One that has not answered by then may hang, ms. */
@@ -53,8 +60,8 @@ const ANSWER_MS = 200
  *    `Majority` decides that
  */
 export class Agreement {
-  /** Changes whenever `awaited` may give other answers. */
-  summary = ''
+  /** `awaited` gives the same answers for as long as this stays equal. */
+  gate: Gate = { is: 'closed', awaited: FIRST_ANSWERS }
   /** The other nodes that agree with this one, and are sure. */
   sureNodes: readonly NodeId[] = []
   /** When to call `review` again if nothing happens, by `clock.now()`. */
@@ -76,8 +83,6 @@ export class Agreement {
   #published: Roster | undefined
   /** The present stamps, and past ones that a roster still has. */
   #known = new Set<string>()
-  /** What all keys wait for. */
-  #awaitedByAll: Awaited | undefined = FIRST_ANSWERS
   #rivals: readonly { readonly node: NodeId; readonly couldTake: (key: string) => boolean }[] = []
 
   constructor(parts: AgreementParts, name: string, monitor: Monitor, onSynced: () => void) {
@@ -89,7 +94,7 @@ export class Agreement {
 
   /** Undefined: this node may take the key. */
   awaited(key: string): Awaited | undefined {
-    if (this.#awaitedByAll !== undefined) return this.#awaitedByAll
+    if (this.gate.is === 'closed') return this.gate.awaited
     const rival = this.#rivals.find(({ couldTake }) => couldTake(key))
     return rival && { is: 'answer', node: rival.node }
   }
@@ -145,9 +150,8 @@ export class Agreement {
     const awaitsAnswers = rivals.length > 0 && now < answersAt
     this.dueAt = [answersAt, voteAt].find((at) => rivals.length > 0 && now < at) ?? Infinity
     const [rival] = awaitsAnswers ? rivals : []
-    if (informed !== undefined) this.#awaitedByAll = { is: 'news', node: informed }
-    else this.#awaitedByAll = rival === undefined ? FIRST_ANSWERS : { is: 'answer', node: rival }
-    this.summary = informed ?? rival ?? ''
+    const ofRival: Awaited = rival === undefined ? FIRST_ANSWERS : { is: 'answer', node: rival }
+    this.gate = { is: 'closed', awaited: informed === undefined ? ofRival : { is: 'news', node: informed } }
 
     const state = own === undefined ? 'out' : this.#isSure ? 'sure' : 'new'
     const listed = [...stamps.values()].sort().join(' ')
@@ -161,9 +165,12 @@ export class Agreement {
       since,
       ...(observed.length > 0 && { observed }),
     })
-    if (state !== 'sure' || news !== undefined || awaitsAnswers) return
-    this.#awaitedByAll = undefined
-    this.summary = [own, ...rivals.map((node) => `${node} ${rosters.get(node)?.stamps ?? ''}`)].join()
+    if (own === undefined || !this.#isSure || news !== undefined || awaitsAnswers) return
+    this.gate = {
+      is: 'open',
+      stamp: own,
+      rivals: new Map(rivals.map((node) => [node, rosters.get(node)?.stamps])),
+    }
     this.#rivals = rivals.map((rival) => {
       const roster = rosters.get(rival)
       const isListed = (node: NodeId): boolean =>
@@ -214,7 +221,7 @@ export class Agreement {
     const { tracker } = this.#parts
     const before = this.#published
     if (before === undefined) tracker.track(this.#monitor, ROSTER_TOPIC, this.#name, roster)
-    else if (JSON.stringify(before) === JSON.stringify(roster)) return
+    else if (isDeepStrictEqual(before, roster)) return
     else tracker.update(this.#monitor, ROSTER_TOPIC, this.#name, roster, { urgent: true })
     this.#published = roster
     this.#parts.flushSoon()

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { outsideRequests } from '../../base/context.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import { inBackground } from '../../base/time/system.ts'
@@ -35,6 +36,17 @@ export interface StandingParts extends AgreementParts, Pick<RegistryNode, 'knowl
  */
 export type Obstacle = 'paused' | 'behind' | 'minority' | 'partial'
 
+/** All that decides about a key. The waiting requests are looked at again only when it changes. */
+interface Situation
+  extends Pick<Standing, 'obstacle' | 'ownStates'>, Pick<Agreement, 'gate'>, Pick<Instances, 'terms'> {
+  readonly isBlocked: boolean
+  /** The ids of the ready instances. */
+  readonly ready: ReadonlySet<string>
+  readonly suspicions: ReadonlyMap<NodeId, string | undefined>
+  /** The nodes to which a key may move, each with its instances that take only a sample. */
+  readonly takers: ReadonlyMap<NodeId, readonly number[]>
+}
+
 /** Only the end of the obstacle `behind` has an event. The others, and the room for a write, are checked this often, ms. */
 const POLL_MS = 100
 
@@ -57,8 +69,9 @@ export class Standing {
   /** A node that nobody knows cannot go down. */
   #hadPeers = false
   /** The levers in the rosters from which it was read. */
-  #levers = ''
-  #summary = ''
+  #levers: ReadonlyMap<NodeId, Roster['levers']> = new Map()
+  /** Undefined: the next review counts as a change. */
+  #situation: Situation | undefined
   /** From then on, this node is on the smaller side unless it has heard more. */
   #heardUntil = Infinity
   #dueAt = Infinity
@@ -90,10 +103,10 @@ export class Standing {
     this.#longPauses = knowledge.state.longPauses
     this.#hadPeers = tracker.count(NODE_TOPIC) > 1
     const rosters = (this.#rosters = readRosters(tracker.getByKey(ROSTER_TOPIC, this.#name)))
-    const levers = JSON.stringify(
-      [...rosters].flatMap(([node, each]) => (each.levers.length > 0 ? [node, each.levers] : [])),
+    const levers = new Map(
+      [...rosters].flatMap(([node, each]) => (each.levers.length > 0 ? [[node, each.levers]] : [])),
     )
-    if (rereads || levers !== this.#levers) this.#instances = this.#read(rosters)
+    if (rereads || !isDeepStrictEqual(levers, this.#levers)) this.#instances = this.#read(rosters)
     this.#levers = levers
     const now = clock.now()
     if (!wasPaused && (rereads || now >= this.#heardUntil))
@@ -111,19 +124,15 @@ export class Standing {
     const takers = isBlocked ? [] : [tracker.id, ...this.agreement.sureNodes]
     this.#takers = new Set(takers.filter((node) => tracker.suspicionOf(node) === undefined))
 
-    const before = this.#summary
-    const facts = [
-      this.obstacle,
-      isBlocked,
-      this.agreement.summary,
-      this.ownStates,
-      ...this.#instances.terms,
-      ...this.map.ready.keys(),
-      ...this.#instances.nodes.values().map((node) => tracker.suspicionOf(node)),
-      ...this.#takers.values().map((node) => [node, this.#observedOf(node)]),
-    ]
-    this.#summary = facts.join()
-    return this.#summary !== before
+    const before = this.#situation
+    this.#situation = {
+      ...{ obstacle: this.obstacle, isBlocked, gate: this.agreement.gate, ownStates: this.ownStates },
+      terms: this.#instances.terms,
+      ready: new Set(this.map.ready.keys()),
+      suspicions: new Map(this.#instances.nodes.values().map((node) => [node, tracker.suspicionOf(node)])),
+      takers: new Map(this.#takers.values().map((node) => [node, this.#observedOf(node)])),
+    }
+    return !isDeepStrictEqual(before, this.#situation)
   }
 
   /** Whether a change of the node's knowledge calls for a review. */
@@ -139,7 +148,8 @@ export class Standing {
     const { knowledge, clock } = this.#parts
     const isOutdated = knowledge.state.longPauses !== this.#longPauses || this.loss !== undefined
     if (this.obstacle !== undefined || !isOutdated) return
-    this.obstacle = this.#summary = 'behind'
+    this.obstacle = 'behind'
+    this.#situation = undefined
     this.#reviewAt(Math.min(this.#dueAt, clock.now()))
   }
 

@@ -2,28 +2,15 @@ import type { NodeId } from '../../core/frame.ts'
 import type { RollcallError } from '../../base/errors.ts'
 import type { LinkNews } from '../../wire/probe-message.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
-import type { Timer } from '../../base/time/clock.ts'
 import type { Channel } from '../ports.ts'
 import { NORMAL_DELAY_MS, type Ticker } from '../../base/time/ticker.ts'
 import type { Report } from '../types.ts'
 import { answerProbes } from './probe-answers.ts'
 import { ProbeChannel, type ProbeCounts } from './probe-channel.ts'
+import { ProbeSchedule, type Scheduled, type SchedulePorts } from './probe-schedule.ts'
 import { Redials, type RedialPorts } from './redials.ts'
 import { TwinSearch } from './twin-search.ts'
-import { Watchers } from './watchers.ts'
 
-/**
- * A neighbour is probed when it was silent for this part of its period. The part is random, so that one of two
- * neighbours probes first. Its probe also shows the other one that it is alive.
- */
-const PROBE_AFTER = { min: 0.7, max: 0.9 }
-/** The same for a neighbour that has asked to be watched. As long as it runs, its own probe comes first, at `PROBE_AFTER.max`. */
-const ASKED_PROBE_AFTER = 0.95
-/**
- * A watched neighbour has a period of `probePeriodMs`. The period of the others is this part of
- * `downPeriodMs`. So a node that is blocked for half of `downPeriodMs` does not go down on any node.
- */
-const OTHERS_PERIOD = 1 / 4
 /**
  * Unanswered probes in a row after which a node is suspected. With two, one lost packet and its retransmission would
  * be enough.
@@ -42,25 +29,14 @@ const HANG_UP_PROBES = 6
 /** Messages on a socket take the place of probes until the connection has been silent for this part of the down period. */
 const SOCKET_COUNTS_FOR = 1 / 4
 
-interface Neighbour {
+interface Neighbour extends Scheduled {
   readonly probes: ProbeChannel
-  heardAt: number
   /** As `heardAt`, without the sockets for messages. */
   connectionHeardAt: number
-  /** When this node last sent it a ping or a pong, or tried to. */
-  toldAt: number
-  /** Unanswered probes in a row. */
-  failures: number
   /** When the first of them was sent. */
   failingSince: number
-  /** It did not answer another node, and was not heard since then. */
-  isHinted: boolean
   /** The neighbour that has last reached it for this node. In a large cluster, most others have no connection to it. */
   reachedBy?: NodeId
-  /** Undefined while a probe runs. */
-  timer: Timer | undefined
-  /** If the neighbour is heard after this time, its timer would wake the process only to be set again. */
-  staleAt: number
 }
 
 /** What the probes have shown of a neighbour. */
@@ -80,11 +56,10 @@ export type ProbeFinding =
 
 const HEARD: ProbeFinding = { is: 'heardDirectly' }
 
-export interface ProberPorts extends Pick<RedialPorts, 'load' | 'downPeriodOf'> {
+export interface ProberPorts
+  extends Pick<RedialPorts, 'load' | 'downPeriodOf'>, Pick<SchedulePorts, 'exchangeMs'> {
   readonly ticks: Pick<Ticker, 'within' | 'arrivalOf'>
   readonly found: (peer: NodeId, finding: ProbeFinding) => void
-  /** Each link must carry a ping within this time, even if its peer is heard, ms. */
-  readonly exchangeMs: () => number
   /** What the ping or pong tells that is sent now. */
   readonly newsFor: (peer: NodeId) => LinkNews
   readonly received: (peer: NodeId, news: LinkNews) => void
@@ -94,25 +69,22 @@ export interface ProberPorts extends Pick<RedialPorts, 'load' | 'downPeriodOf'> 
 }
 
 /**
- * Probes neighbours that were silent for too long, and reports those that do not answer.
- *
- * Only the links that `Watchers` names are probed in every period, so the cost of a node does not grow with the cluster. As soon as
- * one neighbour does not answer, all are probed: they may have become unreachable together. Under load, the periods and the time-outs
- * are longer.
+ * Probes the neighbours that `ProbeSchedule` finds due, and reports those that do not answer. As soon as one does not answer, all
+ * are probed: they may have become unreachable together.
  */
 export class Prober {
   readonly #options: ResolvedTrackerOptions
   readonly #ports: ProberPorts
   readonly #neighbours = new Map<NodeId, Neighbour>()
   readonly #twins: TwinSearch
-  readonly #watchers: Watchers
+  readonly #schedule: ProbeSchedule<Neighbour>
   readonly #redials: Redials
 
   constructor(options: ResolvedTrackerOptions, ports: ProberPorts) {
     this.#options = options
     this.#ports = ports
     this.#twins = new TwinSearch(options)
-    this.#watchers = new Watchers(options.transport.id)
+    this.#schedule = new ProbeSchedule(options, ports, (peer, neighbour) => void this.#probe(peer, neighbour))
     this.#redials = new Redials(options, {
       ...ports,
       heardAt: (peer) => this.#neighbours.get(peer)?.connectionHeardAt,
@@ -158,7 +130,7 @@ export class Prober {
       staleAt: Infinity,
     }
     this.#neighbours.set(peer, neighbour)
-    this.#scheduleProbe(peer, neighbour)
+    this.#schedule.plan(peer, neighbour)
     this.#chooseWatcher()
   }
 
@@ -168,14 +140,14 @@ export class Prober {
     // If this node was paused, the first connection may hold messages that it has not read yet. So the pause does not
     // count as silence.
     const silentMs = this.#ports.ticks.arrivalOf(this.#now) - heardAt
-    if (failures > 0 || silentMs > this.#longestPeriodMs) this.#replaceConnection(peer)
+    if (failures > 0 || silentMs > this.#schedule.longestPeriodMs) this.#replaceConnection(peer)
   }
 
   disconnected(peer: NodeId): void {
     this.#neighbours.get(peer)?.timer?.cancel()
     this.#neighbours.get(peer)?.probes.stop()
     this.#neighbours.delete(peer)
-    this.#watchers.setPeriod(peer, undefined)
+    this.#schedule.watchers.setPeriod(peer, undefined)
     this.#chooseWatcher()
   }
 
@@ -187,7 +159,7 @@ export class Prober {
     const neighbour = this.#neighbours.get(peer)
     if (neighbour?.timer === undefined) return
     neighbour.isHinted = true
-    if (this.#isSilent(peer, neighbour)) {
+    if (this.#schedule.isSilent(peer, neighbour)) {
       neighbour.failures = Math.max(1, neighbour.failures)
       this.#probeNow(peer, neighbour)
     } else this.#reschedule(peer)
@@ -202,7 +174,7 @@ export class Prober {
     const neighbour = this.#neighbours.get(peer)
     if (neighbour?.timer === undefined) return
     neighbour.timer.cancel()
-    this.#scheduleProbe(peer, neighbour)
+    this.#schedule.plan(peer, neighbour)
   }
 
   #probeNow(peer: NodeId, neighbour: Neighbour): void {
@@ -301,7 +273,7 @@ export class Prober {
   }
 
   #chooseWatcher(): void {
-    const next = this.#watchers.choose([...this.#neighbours.keys()])
+    const next = this.#schedule.watchers.choose([...this.#neighbours.keys()])
     if (next !== undefined) this.#reschedule(next)
   }
 
@@ -309,83 +281,25 @@ export class Prober {
   #newsFor(peer: NodeId): LinkNews {
     const neighbour = this.#neighbours.get(peer)
     const watchMs =
-      neighbour !== undefined && this.#watchers.takeRequestFor(peer) ? this.#periodOf(peer, neighbour) : 0
+      neighbour !== undefined && this.#schedule.watchers.takeRequestFor(peer)
+        ? this.#schedule.periodOf(peer, neighbour)
+        : 0
     if (neighbour !== undefined) neighbour.toldAt = this.#now
     return { watchMs, ...this.#ports.newsFor(peer) }
   }
 
   #received(peer: NodeId, news: LinkNews): void {
     this.#ports.received(peer, news)
-    const beforeMs = this.#watchers.periodOf(peer)
-    if (this.#neighbours.has(peer)) this.#watchers.setPeriod(peer, news.watchMs)
-    if (this.#watchers.periodOf(peer) < beforeMs) this.#reschedule(peer)
-  }
-
-  /** No load makes a period longer than this, because the probes keep a quiet neighbour up. */
-  get #longestPeriodMs(): number {
-    return Math.max(this.#options.probePeriodMs, OTHERS_PERIOD * this.#options.downPeriodMs)
-  }
-
-  /** Silence after which a neighbour is probed, ms. */
-  #periodOf(peer: NodeId, neighbour: Neighbour): number {
-    const shortMs = this.#options.probePeriodMs * this.#ports.load.stretchFor(peer)
-    const periodMs = this.#isProbedOften(peer, neighbour)
-      ? shortMs
-      : Math.max(shortMs, this.#watchers.periodOf(peer))
-    return Math.min(periodMs, this.#longestPeriodMs, this.#ports.exchangeMs())
-  }
-
-  /** Whether this node has a reason of its own to probe the neighbour often. */
-  #isProbedOften(peer: NodeId, { failures, isHinted }: Neighbour): boolean {
-    return peer === this.#watchers.chosen || failures > 0 || isHinted
-  }
-
-  /** The watcher is probed even if it is heard: once, to tell it of its task, and while there is load, to measure that. */
-  #isMeasured(peer: NodeId, { failures }: Neighbour): boolean {
-    return (
-      peer === this.#watchers.chosen &&
-      failures === 0 &&
-      (!this.#watchers.isTold || this.#ports.load.stretch > 1)
-    )
-  }
-
-  #scheduleProbe(peer: NodeId, neighbour: Neighbour): void {
-    const { clock, random } = this.#options
-    const drawn = PROBE_AFTER.min + (PROBE_AFTER.max - PROBE_AFTER.min) * random.next()
-    const hasAsked = this.#watchers.periodOf(peer) < Infinity
-    const isFirst = peer === this.#watchers.chosen && !hasAsked
-    const isSecond = hasAsked && !this.#isProbedOften(peer, neighbour)
-    const part = isSecond ? ASKED_PROBE_AFTER : isFirst ? PROBE_AFTER.max : drawn
-    const least = isSecond ? PROBE_AFTER.max : PROBE_AFTER.min
-    const [isMeasured, periodMs] = [this.#isMeasured(peer, neighbour), this.#periodOf(peer, neighbour)]
-    const since = isMeasured ? this.#now : neighbour.heardAt
-    const exchangeAt = (share: number): number => neighbour.toldAt + share * this.#ports.exchangeMs()
-    const msUntil = (share: number): number =>
-      Math.max(0, Math.min(since + share * periodMs, exchangeAt(share)) - this.#now)
-    const probeIfSilent = (): void => {
-      const isHeard = this.#now - neighbour.heardAt < least * this.#periodOf(peer, neighbour)
-      if (isHeard && this.#now + 1 < exchangeAt(least) && !this.#isMeasured(peer, neighbour))
-        this.#scheduleProbe(peer, neighbour)
-      else void this.#probe(peer, neighbour)
-    }
-    const withTick = isSecond
-      ? undefined
-      : this.#ports.ticks.within(msUntil(PROBE_AFTER.min), msUntil(PROBE_AFTER.max), probeIfSilent)
-    neighbour.timer = withTick ?? clock.setTimer(probeIfSilent, msUntil(part))
-    neighbour.staleAt = withTick !== undefined || isMeasured ? Infinity : since + (part - least) * periodMs
-  }
-
-  /** Whether the neighbour was not heard lately. */
-  #isSilent(peer: NodeId, { heardAt }: Neighbour): boolean {
-    return (
-      this.#now - heardAt >= PROBE_AFTER.min * this.#options.probePeriodMs * this.#ports.load.stretchFor(peer)
-    )
+    const beforeMs = this.#schedule.watchers.periodOf(peer)
+    if (this.#neighbours.has(peer)) this.#schedule.watchers.setPeriod(peer, news.watchMs)
+    if (this.#schedule.watchers.periodOf(peer) < beforeMs) this.#reschedule(peer)
   }
 
   /** Probes all neighbours that were not heard lately. */
   #checkAll(): void {
     for (const [peer, neighbour] of this.#neighbours)
-      if (neighbour.timer !== undefined && this.#isSilent(peer, neighbour)) this.#probeNow(peer, neighbour)
+      if (neighbour.timer !== undefined && this.#schedule.isSilent(peer, neighbour))
+        this.#probeNow(peer, neighbour)
   }
 
   /**
@@ -437,7 +351,7 @@ export class Prober {
         this.#ports.found(peer, { is: 'needsNewConnection' })
     }
     if (answersOthers) this.#ports.found(peer, { is: 'reached' })
-    this.#scheduleProbe(peer, neighbour)
+    this.#schedule.plan(peer, neighbour)
   }
 
   /** The peer answers on a new connection only. Gossip does not move to that one, so both nodes close all and connect anew. */

@@ -65,7 +65,7 @@ class Model {
   }
 
   #selectorOf({ options: { balance, zone } }: Call) {
-    return this.#stage.caller.registry.lookups.selectorOfCalls('Web', undefined, { balance, zone })
+    return this.#stage.caller.registry.internals.lookups.selectorOfCalls('Web', undefined, { balance, zone })
   }
 
   /** The running servers whose free slot the call must take. A retry may take others too, if it has tried all of these. */
@@ -124,8 +124,8 @@ test.each(Array.from({ length: effort(1_000, 100) }, (_, at) => at + 1))(
         (['service_down', 'service_changed'] as const).map((name) => caller.registry.listenerCount(name))
       const listenersBefore = listeners()
       const followers = new Set<unknown>()
-      const follow = caller.registry.lookups.follow.bind(caller.registry.lookups)
-      vi.spyOn(caller.registry.lookups, 'follow').mockImplementation((onChange) => {
+      const follow = caller.registry.internals.lookups.follow.bind(caller.registry.internals.lookups)
+      vi.spyOn(caller.registry.internals.lookups, 'follow').mockImplementation((onChange) => {
         const stop = follow(onChange)
         followers.add(onChange)
         return () => {

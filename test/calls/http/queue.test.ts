@@ -130,7 +130,7 @@ describe('who gets a waiting call', () => {
     onStage({ pool }, async (stage) => {
       const server = stage.serve()
       await callTimes(stage, 2_000)
-      const choose = vi.spyOn(stage.caller.registry.lookups.selectorOfCalls('Web'), 'choose')
+      const choose = vi.spyOn(stage.caller.registry.internals.lookups.selectorOfCalls('Web'), 'choose')
       server.handle.update({ metadata: { load: 1 } })
       await stage.answer(server)
       expect([numbersAt(server), choose.mock.calls.length]).toEqual([[1], 0])

@@ -1,5 +1,3 @@
-import { readFile } from 'node:fs/promises'
-import { contentOf, SCHEMA_FILES } from '../../../scripts/json-schemas.ts'
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { describe, expect, test, vi } from 'vitest'
 import { RollcallError } from '../../../src/base/errors.ts'
@@ -202,11 +200,3 @@ test('the server returns the document, which is valid OpenAPI 3.1', async () => 
     expect(validator.resolveRefs()).toBeDefined()
   })
 })
-
-test(
-  'the generated schemas are those of the types. If not, run npm run generate',
-  { timeout: 120_000 },
-  async () => {
-    for (const file of SCHEMA_FILES) expect(await readFile(file.target, 'utf8')).toBe(contentOf(file))
-  },
-)

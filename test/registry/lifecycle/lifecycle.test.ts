@@ -34,7 +34,7 @@ async function start({ offers = true } = {}) {
   const sleep = (ms: number) => new Promise<void>((resolve) => net.clock.setTimer(resolve, ms))
   const timeOf = (promise: Promise<unknown>) => net.settle(promise.then(now), 200_000)
   const raise = () => process.emit('SIGHUP', 'SIGHUP')
-  const canCall = () => [registry.lifecycle.allowsCalls, registry.lookup('Stock').ok]
+  const canCall = () => [registry.internals.lifecycle.allowsCalls, registry.lookup('Stock').ok]
   return {
     net,
     own: own!,
@@ -89,7 +89,7 @@ describe('S1: calls and lookups', () => {
     void registry.shutdown()
     await net.run(atMs)
     const closed = (what === 'tracker' ? registry.tracker : registry).close()
-    expect(registry.lifecycle.allowsCalls).toBe(false)
+    expect(registry.internals.lifecycle.allowsCalls).toBe(false)
     await net.settle(closed)
     await net.run(100)
     raise()
@@ -275,9 +275,9 @@ describe('S3: after', () => {
     const waiting = Promise.withResolvers()
     const stopped = registry.shutdown({ signals: SIGNALS, after: () => waiting.promise })
     raise()
-    waiting.resolve(registry.stopRequests.finished)
+    waiting.resolve(registry.internals.stopRequests.finished)
     expect(await timeOf(stopped)).toBe(10_000)
-    await net.settle(registry.stopRequests.finished)
+    await net.settle(registry.internals.stopRequests.finished)
     expect([warnings, kill.mock.calls.length]).toEqual([[expect.stringContaining('within 10 s')], 1])
   })
 
@@ -320,7 +320,7 @@ describe('S3: after', () => {
       raise()
       await net.run(54_000)
       expect(kill).not.toHaveBeenCalled()
-      await net.settle(registry.stopRequests.finished)
+      await net.settle(registry.internals.stopRequests.finished)
       expect(kill.mock.calls).toEqual([[process.pid, 'SIGHUP']])
     },
   )
@@ -334,7 +334,7 @@ describe('S3: after', () => {
     const before = counts()
     void registry.shutdown({ signals: SIGNALS, after })
     expect(await net.settle(registry[method]().then(counts))).toEqual(before)
-    await net.settle(registry.stopRequests.finished)
+    await net.settle(registry.internals.stopRequests.finished)
     expect(kill).not.toHaveBeenCalled()
   })
 
@@ -393,7 +393,7 @@ describe('a participant that is last', () => {
   async function withLast(workMs: number, offers: boolean) {
     const started = await start({ offers })
     const finish = vi.fn(started.now)
-    started.registry.lifecycle.drain.add({
+    started.registry.internals.lifecycle.drain.add({
       isLast: true,
       finish: () => (finish(), started.sleep(workMs)),
       cut: () => ({ proxied: 2 }),

@@ -76,7 +76,7 @@ test('lookups skip a loopback address of another host, and say why', () =>
     expect(registry.acquire('Web').service).toBeUndefined()
     expect(registry.lookupAll('Web')).toEqual([])
     expect(registry.explain('Web')).toMatchObject([{ returned: false, reason: 'loopback' }])
-    expect(registry.whyMissed('Web').join()).toMatch(/another host, but has a loopback/)
+    expect(registry.internals.lookups.whyMissed('Web').join()).toMatch(/another host, but has a loopback/)
     expect(owner.registry.lookup('Web').ok).toBe(true)
   }))
 
@@ -186,7 +186,10 @@ describe.runIf(kernel !== '' && namespace !== '')('a container on a bridge', () 
       await net.run(5_000)
       expect(registry.lookup('Api').ok).toBe(isFound)
       expect(registry.explain('Api')).toMatchObject([{ reason: isFound ? 'returned' : 'bridge' }])
-      if (!isFound) expect(registry.whyMissed('Api').join()).toMatch(/another machine.*rollcall\.routed/)
+      if (!isFound)
+        expect(registry.internals.lookups.whyMissed('Api').join()).toMatch(
+          /another machine.*rollcall\.routed/,
+        )
     })
   })
 

@@ -225,7 +225,7 @@ describe('a call waits', () => {
   test('as long as the instance says that it could not reach', async () => {
     const { registry, web } = await setUp()
     registerWeb(registry, { address: REFUSING, timeoutMs: 300 })
-    const [selector, ends] = [registry.lookups.selectorOfCalls('Web', '1.0.0'), []]
+    const [selector, ends] = [registry.internals.lookups.selectorOfCalls('Web', '1.0.0'), []]
     const pickOf = selector.pickOf.bind(selector)
     vi.spyOn(selector, 'pickOf').mockImplementation((...args) => {
       const pick = pickOf(...args)

@@ -93,7 +93,7 @@ describe.each(Object.entries(CLIENTS))('the first call of %s after a thaw', (kin
         const acquire =
           kind === 'grpc'
             ? vi.spyOn(caller.registry, 'acquire')
-            : vi.spyOn(caller.registry.lookups, 'selectorOfCalls')
+            : vi.spyOn(caller.registry.internals.lookups, 'selectorOfCalls')
         const answer = call().catch((error: unknown) => error)
         // The timers of the client are then due before Node has read that the old connection is closed.
         if (change.endsWith('blocked')) process.nextTick(block, 100)

@@ -39,7 +39,7 @@ test('a node whose first answer comes from another newcomer waits for its slower
   })
   const isFound = node.whenReady().then(() => node.lookup('Billing').ok)
   await node.register({ name: 'Mail', version: '1.0.0' }).announced()
-  expect([node.nodes().length, node.unreadyReason]).toEqual([2, 'joining'])
+  expect([node.nodes().length, node.internals.unreadyReason]).toEqual([2, 'joining'])
   const [socket] = (await dialled) as [Socket]
   pipeline(socket, connect(portOf(owner), '127.0.0.1'), socket, () => undefined)
   expect(await isFound).toBe(true)
@@ -64,7 +64,7 @@ describe('a node without join that has saved a peer', () => {
     const { first, peer, stateFile } = await pair()
     for (const node of order === 'before' ? [peer, first] : [first, peer]) await node.close()
     const node = await startRegistry({ secret: SECRET, stateFile })
-    await expect.poll(() => node.unreadyReason).toBeUndefined()
+    await expect.poll(() => node.internals.unreadyReason).toBeUndefined()
     expect(node.diagnostics().dials).toMatchObject([{ where: peer.tracker.id }])
   })
 
@@ -76,9 +76,9 @@ describe('a node without join that has saved a peer', () => {
     const warnings: string[] = []
     const node = await startRegistry({ secret: SECRET, stateFile }, warnings)
     await until('the node names the cause', () => warnings.some((line) => line.includes('option cluster')))
-    expect(node.unreadyReason).toBe('joining')
+    expect(node.internals.unreadyReason).toBe('joining')
     await stranger.close()
-    await expect.poll(() => node.unreadyReason).toBeUndefined()
+    await expect.poll(() => node.internals.unreadyReason).toBeUndefined()
   })
 
   test('is ready when it has met that peer', async () => {

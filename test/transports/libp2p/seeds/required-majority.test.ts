@@ -97,7 +97,7 @@ describe.each(MISTAKES)('by default, with a wrong %s', (_, mistake) => {
     const wrong = [await start(mistake), await start(mistake)]
     await untilOutvoted(wrong)
     expect(wrong.map(({ isReady }) => isReady)).toEqual([false, false])
-    expect(wrong[0]!.node.whyNotJoined).toContain('too few nodes at its seeds')
+    expect(wrong[0]!.node.internals.whyNotJoined).toContain('too few nodes at its seeds')
     await good[0]!.node.close()
     await until('a tie passes', () => wrong.every(({ isReady }) => isReady))
   })
@@ -108,7 +108,7 @@ describe.each(MISTAKES)('by default, with a wrong %s', (_, mistake) => {
     await untilOutvoted([await start(mistake), await start(mistake)])
     const third = await start(mistake)
     expect(await third.node.whenReady()).toBe(true)
-    expect(good.map(({ node }) => node.unreadyReason)).toEqual([undefined, undefined])
+    expect(good.map(({ node }) => node.internals.unreadyReason)).toEqual([undefined, undefined])
   })
 })
 
@@ -171,7 +171,7 @@ describe('a lookup of the seeds that fails does not count as the absence of refu
       isFailing = true
       const end = lookups + count
       await until('the lookups have failed', () => lookups >= end, 30_000)
-      expect(node.unreadyReason).toBe('joining')
+      expect(node.internals.unreadyReason).toBe('joining')
       isFailing = false
     }
     await failFor(5)
