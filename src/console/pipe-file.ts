@@ -100,7 +100,7 @@ async function publish(path: string, content: string): Promise<void> {
   const temporary = join(dirname(path), `.${randomUUID()}.tmp`)
   try {
     await writeFile(temporary, content, { flag: 'wx' })
-    if (await claim(path, temporary)) return
+    if (await takeName(path, temporary)) return
   } catch (error) {
     if (error instanceof RollcallError) throw error
     if (codeOf(error) === 'EEXIST') throw inUse(path, error)
@@ -112,13 +112,13 @@ async function publish(path: string, content: string): Promise<void> {
 }
 
 /** Links a file to the path, unless a running process has that. Unlike a rename, a link fails if another process was faster. */
-async function claim(path: string, file: string): Promise<boolean> {
+async function takeName(path: string, file: string): Promise<boolean> {
   const before = await readContent(path)
   if (await hasListener(path)) return false
   if (before !== undefined) {
     // Without a lock, a second process could delete the new file in place of the old one. The lock of a killed process is taken over too.
     const lock = join(dirname(path), `.${CONTENT.exec(before)?.[1]}.lock`)
-    if (!(await claim(lock, file))) return false
+    if (!(await takeName(lock, file))) return false
     await removeIfSame(path, before).finally(() => rm(lock, { force: true }))
   }
   await link(file, path)

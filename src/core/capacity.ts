@@ -44,11 +44,11 @@ export const limitedBytes = ({ application, service }: Size): number => applicat
  * Decides what a node holds of each owner. Services always stay. Entries of the application get the rest of the capacity, owner by
  * owner. `test/promises` checks these rules:
  *
- * - M1: Holding less takes no owner down or up. A partial copy has the owner's head, its services and its entries of the library.
- * - M2: Entries of the library have their own capacity: a quarter of the limit, and at least 8 MiB.
- * - M3: Living owners get capacity first, then silent ones, then dead ones. `byPrecedence` has the order among equals.
- * - M4: An owner refuses a write above its share, or if any node would then hold more than the limit (`excessOf`).
- * - M5: A node reports each copy that becomes partial, and lists it in its diagnostics and its view.
+ * - C1: Holding less takes no owner down or up. A partial copy has the owner's head, its services and its entries of the library.
+ * - C2: Entries of the library have their own capacity: a quarter of the limit, and at least 8 MiB.
+ * - C3: Living owners get capacity first, then silent ones, then dead ones. `byPrecedence` has the order among equals.
+ * - C4: An owner refuses a write above its share, or if any node would then hold more than the limit (`excessOf`).
+ * - C5: A node reports each copy that becomes partial, and lists it in its diagnostics and its view.
  *
  * @param taken - by owners that are not in the list
  */
@@ -124,7 +124,7 @@ export interface Peers {
 export const fullestReplica = (own: number, { size, smallest }: Peers, { all }: Capacity): number =>
   own + limitedBytes(size) - Math.min(own, smallest, (OVERSHOOT - 1) * all)
 
-/** The limit that an owner would exceed with `more` bytes of a kind (M4). Undefined if they fit. */
+/** The limit that an owner would exceed with `more` bytes of a kind (C4). Undefined if they fit. */
 export function excessOf(
   own: Size,
   kind: keyof Size,

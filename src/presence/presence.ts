@@ -21,7 +21,7 @@ import { resolvePresenceOptions, type PresenceOptions } from './options.ts'
 import { Presenter } from './presenter.ts'
 import { Responsibility } from './responsibility.ts'
 import { RoomState } from './room-state.ts'
-import { LISTENERS, type Audience } from './status/office.ts'
+import { LISTENERS, type Audience } from './status/election.ts'
 import { StatusReporter, type Status } from './status/reporter.ts'
 import { combined, UNKNOWN_TABLE, type TableIdentity } from './status/table-identity.ts'
 import { UnheardLeaves } from './status/unheard-leaves.ts'
@@ -125,7 +125,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     // This listener is added here and not in the constructor, because a program that calls `removeAllListeners` removes
     // it too.
     this.off('removeListener', this.#onListenerRemoved).on('removeListener', this.#onListenerRemoved)
-    if (event !== 'status') this.#responsibilities[event].claim()
+    if (event !== 'status') this.#responsibilities[event].candidacy()
     else this.#startReporting(LISTENERS, (status) => void this.dispatch('status', status))
   }
 
@@ -447,7 +447,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     this.#events.push(() => {
       const { id } = this.#local.tracker
       const { isMine } = this.#responsibilities[event]
-      // The first sync brings users who came long ago, and may bring them before the older claims of other listeners.
+      // The first sync brings users who came long ago, and may bring them before the older candidacies of other listeners.
       // This node would then wrongly take itself to be responsible for them.
       const isOldNews = event === 'online' && !this.#local.knowledge.has('presence')
       for (const entry of entries) {

@@ -2,7 +2,7 @@ import type { Timer } from '../base/time/clock.ts'
 import type { Entry } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import type { PresenceNode } from './node.ts'
-import { CLAIM_TOPICS, NOTE_TOPICS } from '../tracker/trust/entry-kinds.ts'
+import { CANDIDACY_TOPICS, NOTE_TOPICS } from '../tracker/trust/entry-kinds.ts'
 import type { Diff } from '../tracker/types.ts'
 import { idOf, Notes, readNote } from './notes.ts'
 
@@ -35,7 +35,7 @@ export class Visits {
   ended(entry: Entry<Json>): void {
     const { progress } = this.#local
     if (!progress.isUnsent(entry.ref)) return
-    if (this.#graceMs === 0 && this.#local.tracker.count(CLAIM_TOPICS.status) === 0) return
+    if (this.#graceMs === 0 && this.#local.tracker.count(CANDIDACY_TOPICS.status) === 0) return
     if (!progress.isUnsent(this.#lastRef)) this.#unsent.clear()
     if (this.#unsent.has(idOf(entry))) return
     const ref = this.#notes.tellOf(entry)

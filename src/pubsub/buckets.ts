@@ -2,7 +2,7 @@ import { WIRE_LIMITS } from '../wire/limits.ts'
 import type { PubSubHint } from '../wire/pubsub-message.ts'
 import { TAB } from './record-names.ts'
 
-// A hint names buckets in place of topics. Two topics in one bucket only make a message travel in vain. PROTOCOL.md has the hash.
+// An interest names buckets in place of topics. Two topics in one bucket only make a message travel in vain. PROTOCOL.md has the hash.
 
 const BUCKET_BITS = 17
 const FNV_OFFSET = 0x811c9dc5
@@ -19,11 +19,11 @@ export function bucketAt(bytes: Uint8Array, start: number): number {
 
 export const bucketOf = (topic: string): number => bucketAt(Buffer.from(topic), 0)
 
-/** The form of a list in a hint. Most differences take one byte. */
+/** The form of a list in an interest. Most differences take one byte. */
 export const asDifferences = (buckets: readonly number[]): number[] =>
   buckets.toSorted((a, b) => a - b).map((bucket, at, sorted) => bucket - (sorted[at - 1] ?? 0))
 
-/** The buckets that a receiver wants, as its sender knows them. It takes 16 KiB, whatever the hints say. */
+/** The buckets that a receiver wants, as its sender knows them. It takes 16 KiB, whatever the interests say. */
 export class WantedBuckets {
   readonly #bits = new Uint8Array(1 << (BUCKET_BITS - 3))
 

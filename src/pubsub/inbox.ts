@@ -9,11 +9,11 @@ import {
   type PubSubHello,
   type PubSubHint,
 } from '../wire/pubsub-message.ts'
-import { HintAnswers } from './hint-answers.ts'
-import { Patience } from './patience.ts'
+import { InterestAnswers } from './interest-answers.ts'
+import { ProgressDeadline } from './progress-deadline.ts'
 import { MAX_RECORD_BYTES } from './records.ts'
 import { Source, type Audience } from './source.ts'
-import type { TopicHints } from './topic-hints.ts'
+import type { Interests } from './interests.ts'
 
 /** Slow listeners, or a link that has become slow, can keep a receipt back for longer than the sender waits. So it is told of their progress this often, ms. */
 const PROGRESS_MS = 1_000
@@ -29,7 +29,7 @@ export interface Incoming {
 }
 
 export interface InboxOwner extends Audience {
-  readonly hints: TopicHints
+  readonly interests: Interests
   /** Since when M2 holds. */
   readonly readyAt: number | undefined
   /** An inbox has got a stream, lost it, or has waited long enough. */
@@ -41,9 +41,9 @@ export class Inbox {
   readonly node: NodeId
   /** Whether its node is up, and lists the sender. */
   isUp = true
-  readonly answers: HintAnswers
+  readonly answers: InterestAnswers
   readonly #owner: InboxOwner
-  readonly #patience: Patience
+  readonly #deadline: ProgressDeadline
   #source: Source | undefined
   #series = -1
   #attempt = 0
@@ -54,12 +54,12 @@ export class Inbox {
   constructor(owner: InboxOwner, node: NodeId) {
     this.#owner = owner
     this.node = node
-    this.#patience = new Patience(owner.local.clock, () =>
-      this.#patience.isOver ? owner.update() : this.#patience.expect(),
+    this.#deadline = new ProgressDeadline(owner.local.clock, () =>
+      this.#deadline.isOver ? owner.update() : this.#deadline.expect(),
     )
-    this.#patience.expect()
+    this.#deadline.expect()
     // The sender may go on leaving out messages. Without its stream it must begin a new one, which carries all, and tells of the rest.
-    this.answers = new HintAnswers(owner.local.clock, owner.hints, () => this.stop())
+    this.answers = new InterestAnswers(owner.local.clock, owner.interests, () => this.stop())
   }
 
   /** Whether it needs a connection to its node. */
@@ -77,7 +77,7 @@ export class Inbox {
 
   /** Whether `whenReady` should wait for its first stream. */
   get isAwaited(): boolean {
-    return this.isMissing && this.#source === undefined && !this.#patience.isOver
+    return this.isMissing && this.#source === undefined && !this.#deadline.isOver
   }
 
   /** The sender is up. */
@@ -89,14 +89,14 @@ export class Inbox {
   /** The sender is down or gone. A goodbye can overtake the last messages, so its stream may go on. Returns true when all is over. */
   wentAway(): boolean {
     const { local, readyAt } = this.#owner
-    if (this.isUp) this.#patience.reset()
+    if (this.isUp) this.#deadline.reset()
     this.isUp = false
     if (
       this.#channel !== undefined &&
-      !this.#patience.isOver &&
+      !this.#deadline.isOver &&
       local.pubsub.parts.transport.allows(this.node)
     ) {
-      this.#patience.expect()
+      this.#deadline.expect()
       return false
     }
     this.stop()
@@ -106,9 +106,9 @@ export class Inbox {
     return true
   }
 
-  tell(hint: PubSubHint): void {
+  tell(interest: PubSubHint): void {
     if (!this.answers.isFollowing) return
-    this.#channel?.send(encodePubSubMessage({ $case: 'hint', value: hint })).catch(() => undefined)
+    this.#channel?.send(encodePubSubMessage({ $case: 'hint', value: interest })).catch(() => undefined)
     this.answers.watch()
   }
 
@@ -135,7 +135,7 @@ export class Inbox {
   }
 
   #hangUp(): void {
-    this.#patience.reset()
+    this.#deadline.reset()
     this.#channel?.abort(GIVEN_UP)
     this.#channel = undefined
   }
@@ -171,7 +171,7 @@ export class Inbox {
       return channel.send(receipt).catch(() => undefined)
     }
     const greeted = tell(false)
-    const { whole } = this.#owner.hints
+    const { whole } = this.#owner.interests
     if (whole !== undefined) this.tell(whole)
     await greeted
     const parts: Uint8Array[] = []
@@ -186,8 +186,8 @@ export class Inbox {
         pubsub.parts.heard(this.node, channel)
       }
       const message = decodePubSubMessage(step.value)
-      this.#patience.reset()
-      if (!this.isUp) this.#patience.expect()
+      this.#deadline.reset()
+      if (!this.isUp) this.#deadline.expect()
       this.answers.progressed()
       if (message?.$case === 'hinted') this.answers.answered(message.value)
       if (message?.$case === 'end') {

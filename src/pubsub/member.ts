@@ -204,8 +204,8 @@ export class OwnMember {
     if (receiver === undefined) return false
     const users = [...this.#users].filter(({ options }) => !options.publishOnly)
     const subscribedOnly = users.every(({ options }) => options.subscribedOnly)
-    // The first hint comes when the receiver is ready, so it has all subscriptions from before that.
-    outsideRequests(() => receiver.hints.enable(subscribedOnly && receiver.readyAt !== undefined))
+    // The first interest comes when the receiver is ready, so it has all subscriptions from before that.
+    outsideRequests(() => receiver.interests.enable(subscribedOnly && receiver.readyAt !== undefined))
     return receiver.setFlag('subscribedOnly', subscribedOnly)
   }
 

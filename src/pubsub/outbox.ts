@@ -8,7 +8,7 @@ import { wayOf, type PubSubLink } from '../tracker/pubsub-port.ts'
 import { decodePubSubMessage, type PubSubHello, type PubSubReceipt } from '../wire/pubsub-message.ts'
 import { BatchQueue } from './batch-queue.ts'
 import type { WantedBuckets } from './buckets.ts'
-import { Patience, PROGRESS_LIMIT_MS } from './patience.ts'
+import { ProgressDeadline, PROGRESS_LIMIT_MS } from './progress-deadline.ts'
 import { SilenceCheck } from './silence-check.ts'
 import { SocketOffer } from './socket-offer.ts'
 import { StreamWriter } from './stream-writer.ts'
@@ -53,7 +53,7 @@ export class Outbox {
   readonly #local: LocalNode
   readonly #ids: Ids
   readonly #earlierAt: number | undefined
-  readonly #patience: Patience
+  readonly #deadline: ProgressDeadline
   readonly #socket: SocketOffer
   readonly #silence: SilenceCheck
   /** The stream before the socket. What is on its way there may still arrive, until the socket has answered. */
@@ -74,7 +74,7 @@ export class Outbox {
     this.name = local.nodeInfo(node)?.name
     this.#ids = ids
     this.#earlierAt = earlierAt
-    this.#patience = new Patience(local.clock, () => this.#stillSilent())
+    this.#deadline = new ProgressDeadline(local.clock, () => this.#stillSilent())
     this.#socket = new SocketOffer(local, node, () => this.#moveToSocket(false))
     this.#silence = new SilenceCheck(local, node)
   }
@@ -118,14 +118,14 @@ export class Outbox {
 
   /** Resolves when the receiver has all that was pushed until now, or makes no progress. `write` must follow. */
   flushed(): Promise<void> | undefined {
-    const emptied = this.#patience.isOver ? undefined : this.queue.emptied()
+    const emptied = this.#deadline.isOver ? undefined : this.queue.emptied()
     this.#watch()
     return emptied
   }
 
   /** Sends the end mark after the last message. Resolves when the receiver has it, or makes no progress. */
   end(): Promise<void> | undefined {
-    if (!this.isWanted || this.#patience.isOver) return undefined
+    if (!this.isWanted || this.#deadline.isOver) return undefined
     const ended = new Promise<void>((resolve) => (this.#onEnd = resolve))
     if (this.#writer !== undefined) this.#writer.mark = 'due'
     this.#watch()
@@ -164,7 +164,7 @@ export class Outbox {
     this.isUnserved = state === 'closed' && length === this.queue.end
     this.queue.confirm(this.queue.end)
     this.#hangUp(keeps, state)
-    this.#patience.reset()
+    this.#deadline.reset()
     this.#release()
     return length
   }
@@ -173,16 +173,16 @@ export class Outbox {
   #watch(): void {
     const isAwaited = this.queue.awaited > 0 || this.#onEnd !== undefined
     const isOwed = isAwaited || this.isMissing || this.#writer?.isAsking === true
-    const hasMoreToEnd = !this.#patience.isOver || this.#attempt !== undefined
-    if (this.isWanted && isOwed && hasMoreToEnd) this.#patience.expect()
+    const hasMoreToEnd = !this.#deadline.isOver || this.#attempt !== undefined
+    if (this.isWanted && isOwed && hasMoreToEnd) this.#deadline.expect()
   }
 
   #stillSilent(): void {
-    const silentMs = this.#patience.silentMs - this.#earlierSilenceMs
+    const silentMs = this.#deadline.silentMs - this.#earlierSilenceMs
     const isStuck =
       silentMs >= Math.max(this.#local.options.downPeriodMs, 2 * PROGRESS_LIMIT_MS) ||
       (this.#writer?.channel.isSocket === true && this.#silence.blamesSocket(silentMs))
-    if (this.#patience.isOver) this.#release()
+    if (this.#deadline.isOver) this.#release()
     if (isStuck && this.#attempt !== undefined) this.#reopen()
     this.#watch()
   }
@@ -232,7 +232,7 @@ export class Outbox {
   async #run(socket?: Channel): Promise<void> {
     const attempt = new AbortController()
     this.#link = { is: 'opening', attempt }
-    this.#earlierSilenceMs = this.#patience.silentMs
+    this.#earlierSilenceMs = this.#deadline.silentMs
     try {
       const { transport } = this.#local.pubsub.parts
       const channel = socket ?? (await transport.open(this.node, 'pubsub', attempt.signal))
@@ -262,7 +262,7 @@ export class Outbox {
       pubsub.parts.heard(this.node, channel)
       const message = decodePubSubMessage(bytes)
       if (message?.$case === 'receipt') this.#confirmed(writer, message.value)
-      else if (message?.$case === 'hint') writer.hinted(message.value)
+      else if (message?.$case === 'hint') writer.takeInterest(message.value)
       else if (message?.$case === 'closed') this.giveUp('closed')
     }
   }
@@ -276,9 +276,9 @@ export class Outbox {
     // A receiver that answers each hello, and breaks each stream after it, must not keep a caller waiting for ever.
     if (wasOpen || this.queue.first > first || this.#unsent <= this.queue.first) {
       this.#failures = 0
-      this.#patience.reset()
+      this.#deadline.reset()
     }
-    this.#earlierSilenceMs = this.#patience.silentMs
+    this.#earlierSilenceMs = this.#deadline.silentMs
     if (!unasked) writer.answered(clockMs)
     if (!wasOpen && writer.isOpen && writer.channel.isSocket !== true) this.#socket.seek()
     if (this.#socket.isOpen) this.#moveToSocket(true)

@@ -6,7 +6,7 @@ import type { ListedEnd } from '../tracker/pubsub-port.ts'
 import { Inbox, type InboxOwner, type Incoming } from './inbox.ts'
 import { OwnMessages } from './own-messages.ts'
 import { keyOf } from './sender.ts'
-import { TopicHints } from './topic-hints.ts'
+import { Interests } from './interests.ts'
 import { TopicListeners } from './topic-listeners.ts'
 
 export interface ReceiverParts {
@@ -20,7 +20,7 @@ export class Receiver implements InboxOwner {
   readonly local: LocalNode
   /** As the node lists it. */
   end: PubSubEnd
-  readonly hints: TopicHints
+  readonly interests: Interests
   readonly subscriptions: TopicListeners
   /** By `keyOf` of their senders. */
   readonly links = new Map<string, Inbox>()
@@ -35,8 +35,10 @@ export class Receiver implements InboxOwner {
     this.local = local
     this.end = end
     this.#parts = parts
-    this.hints = new TopicHints(local.clock, (hint) => this.links.forEach((inbox) => inbox.tell(hint)))
-    this.subscriptions = new TopicListeners(this.hints)
+    this.interests = new Interests(local.clock, (interest) =>
+      this.links.forEach((inbox) => inbox.tell(interest)),
+    )
+    this.subscriptions = new TopicListeners(this.interests)
     this.own = new OwnMessages(this)
   }
 
@@ -105,7 +107,7 @@ export class Receiver implements InboxOwner {
   stop(): void {
     this.#isStopped = true
     this.own.stop()
-    this.hints.stop()
+    this.interests.stop()
     for (const inbox of this.links.values()) inbox.stop()
     this.links.clear()
     this.#ready.resolve()

@@ -208,7 +208,7 @@ export class MessageSender {
     this.update()
     const own = this.#parts.own()
     let isGiven = own !== undefined && this.#give(batch, own)
-    // A message with `to` may answer a request that has overtaken the hint for its topic. And a hole has no topics.
+    // A message with `to` may answer a request that has overtaken the interest for its topic. And a hole has no topics.
     const mayLeaveOut = batch.to === undefined && !isHole(batch)
     let parts: BatchParts | undefined
     for (const outbox of this.links.values()) {

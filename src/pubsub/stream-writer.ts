@@ -29,7 +29,7 @@ export class StreamWriter {
   mark: 'none' | 'due' | 'sent' = 'none'
   /** It only finishes the records that it has begun, because another channel is about to take over. */
   isPausing = false
-  /** What the hints on this channel ask for. Undefined: all. */
+  /** What the interests on this channel ask for. Undefined: all. */
   wanted: WantedBuckets | undefined
   readonly #queue: BatchQueue
   readonly #window: LinkWindow
@@ -39,8 +39,8 @@ export class StreamWriter {
   #first = 0
   /** The receipts that were asked for confirm the messages below this number. */
   #askedEnd = 0
-  /** The version of the last hint, until it is answered. One answer covers all hints that came while the channel was full. */
-  #hintVersion: number | undefined
+  /** The version of the last interest, until it is answered. One answer covers all interests that came while the channel was full. */
+  #interestVersion: number | undefined
   #isBusy = false
   #isStopped = false
 
@@ -79,10 +79,10 @@ export class StreamWriter {
     this.#answers.shift()?.(clockMs)
   }
 
-  hinted(hint: PubSubHint): void {
-    if (hint.all) this.wanted = undefined
-    else (this.wanted ??= new WantedBuckets()).apply(hint)
-    this.#hintVersion = hint.version
+  takeInterest(interest: PubSubHint): void {
+    if (interest.all) this.wanted = undefined
+    else (this.wanted ??= new WantedBuckets()).apply(interest)
+    this.#interestVersion = interest.version
     this.write()
   }
 
@@ -93,9 +93,9 @@ export class StreamWriter {
    */
   write(asks = false): void {
     if (this.#isBusy || this.#isStopped || this.mark === 'sent') return
-    if (this.#hintVersion !== undefined) {
-      this.#send([encodePubSubMessage({ $case: 'hinted', value: this.#hintVersion })])
-      this.#hintVersion = undefined
+    if (this.#interestVersion !== undefined) {
+      this.#send([encodePubSubMessage({ $case: 'hinted', value: this.#interestVersion })])
+      this.#interestVersion = undefined
     } else if (this.mayWrite && this.#window.hasRoom) this.#writePiece(asks)
   }
 

@@ -11,7 +11,7 @@ import type { ListedEnd, PubSubDriver, PubSubLink } from '../tracker/pubsub-port
 import { decodePubSubMessage, encodePubSubMessage } from '../wire/pubsub-message.ts'
 import { Losses } from './losses.ts'
 import { OwnMember, type Board } from './member.ts'
-import { PROGRESS_LIMIT_MS } from './patience.ts'
+import { PROGRESS_LIMIT_MS } from './progress-deadline.ts'
 import { Receiver } from './receiver.ts'
 import type { MessageSender } from './sender.ts'
 

@@ -4,7 +4,7 @@ import { guarded } from '../base/owned-callbacks.ts'
 import { throwUncaught } from '../base/uncaught.ts'
 import { canWrite } from '../tracker/monitors/follow.ts'
 import type { MonitorState } from '../tracker/monitors/monitor-state.ts'
-import type { TopicHints } from './topic-hints.ts'
+import type { Interests } from './interests.ts'
 import type { PubSubMessage } from './types.ts'
 
 export type Listener = (message: PubSubMessage) => void
@@ -29,13 +29,13 @@ interface Entry {
 export class TopicListeners {
   /** Whether a listener is running. */
   isDelivering = false
-  readonly #hints: TopicHints
+  readonly #interests: Interests
   /** In the order in which they were added. */
   readonly #topics = new ChurnMap<string, Set<Entry>>()
   #serial = 0
 
-  constructor(hints: TopicHints) {
-    this.#hints = hints
+  constructor(interests: Interests) {
+    this.#interests = interests
   }
 
   has(topic: string): boolean {
@@ -43,7 +43,7 @@ export class TopicListeners {
   }
 
   mayWant(bucket: number): boolean {
-    return this.#hints.mayWant(bucket)
+    return this.#interests.mayWant(bucket)
   }
 
   /** Returns a function that ends the subscription. */
@@ -62,12 +62,12 @@ export class TopicListeners {
       entries.delete(entry)
       if (entries.size > 0) return
       this.#topics.delete(topic)
-      this.#hints.remove(topic)
+      this.#interests.remove(topic)
     }
     const dependent = { closed: end }
     for (const monitor of until) monitor.tie(dependent)
     ends.add(end)
-    if (entries.size === 0) this.#hints.add(topic)
+    if (entries.size === 0) this.#interests.add(topic)
     this.#topics.set(topic, entries.add(entry))
     return end
   }

@@ -61,7 +61,7 @@ export async function startServer(
     timeoutMs,
     onResponseClose: (response) => handlers.responseClosed(response),
     // Otherwise a caller that has stopped reading would keep the process running for ever.
-    sendMs: () => (lifecycle.isClosed ? lifecycle.patienceMs : undefined),
+    sendMs: () => (lifecycle.isClosed ? lifecycle.cleanUpMs : undefined),
     onCut(lost, ms) {
       const who = `the server of ${JSON.stringify(service)}`
       warn(tracker, `graceMs (${ms} ms) has passed, so ${who} cuts ${describeLost([lost])}`)

@@ -7,7 +7,7 @@ import { checkOption, isRecord } from '../base/validation.ts'
 import type { ConsoleOptions } from '../console/server/console.ts'
 import type { CreateRegistryOptions } from '../node/create-options.ts'
 import { createStoppableRegistry, type AnyTopics } from '../node/create.ts'
-import { PATIENCE_MS } from '../registry/lifecycle/lifecycle.ts'
+import { CLEAN_UP_MS } from '../registry/lifecycle/lifecycle.ts'
 import { checkShutdown, type ShutdownOptions, warnOfWorker } from '../registry/lifecycle/options.ts'
 import type { Registry } from '../registry/registry.ts'
 import { withVariables } from '../node/settings/environment.ts'
@@ -105,7 +105,7 @@ async function stopUnused(
 ): Promise<Registry> {
   // No work was accepted, so there is nothing for `until` to wait for.
   registry.internals.stopRequests.adopt(listener, { after })
-  await sleep(systemClock, PATIENCE_MS)
+  await sleep(systemClock, CLEAN_UP_MS)
   return registry
 }
 

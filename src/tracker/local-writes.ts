@@ -7,7 +7,7 @@ import type { Engine } from './engine.ts'
 import { MonitoredEntries } from './monitors/monitored-entries.ts'
 import type { Monitor } from './monitors/monitor.ts'
 import { URGENT_META_BYTES, type ResolvedTrackerOptions } from './options.ts'
-import { CLAIM_TOPICS } from './trust/entry-kinds.ts'
+import { CANDIDACY_TOPICS } from './trust/entry-kinds.ts'
 
 /** Checks the writes of the program, and ties each entry to its monitor. `Tracker` documents the methods. */
 export class LocalWrites {
@@ -30,7 +30,7 @@ export class LocalWrites {
     this.#checkOpen()
     checkEntryKey(monitor, topic, key, this.#options.maxKeyBytes)
     // A low `maxMetaBytes` must not stop the reports of statuses.
-    const spareBytes = topic === CLAIM_TOPICS.status ? URGENT_META_BYTES : 0
+    const spareBytes = topic === CANDIDACY_TOPICS.status ? URGENT_META_BYTES : 0
     const copy = copyMeta(meta, this.#options.maxMetaBytes + spareBytes)
     // Copying the meta may have run getters of the caller, which may have closed the tracker or the monitor.
     this.#checkOpen()

@@ -44,7 +44,7 @@ describe('holdingsOf', () => {
     expect(most((each) => isWhole(owner(each, more)))).toBe(bytes)
   })
 
-  test('M3: the order in which owners get room', () => {
+  test('C3: the order in which owners get room', () => {
     const owners = [
       owner(8),
       owner(9),
@@ -107,7 +107,7 @@ test.each([
     'replica_bytes',
   ],
   ['service', {}, peers({ application: 9_000 }), 300, 'replica_bytes'],
-] as const)('M4: the %s entries that an owner of %j may add, case %#', (kind, own, others, bytes, limit) => {
+] as const)('C4: the %s entries that an owner of %j may add, case %#', (kind, own, others, bytes, limit) => {
   const excess = (more: number) => excessOf(size(own), kind, more, others, ROOM)
   expect([excess(bytes), excess(bytes + 1)]).toEqual([undefined, limit])
 })

@@ -40,7 +40,7 @@ test('a node has the colour of the doubt of the others, and a link is marked whe
       ],
     ),
   )
-  expect(nodes.map(({ id, standing }) => `${id} ${standing}`)).toEqual([
+  expect(nodes.map(({ id, status }) => `${id} ${status}`)).toEqual([
     'e lost',
     'b doubted',
     'c trusted',
@@ -66,7 +66,7 @@ test('a node is dead only with proof, and not if it has answered', () => {
       ['hung', 'killed'].map((id) => ({ id, name: id })),
     ),
   )
-  expect(Object.fromEntries(nodes.map(({ id, standing }) => [id, standing]))).toEqual({
+  expect(Object.fromEntries(nodes.map(({ id, status }) => [id, status]))).toEqual({
     a: 'trusted',
     hung: 'lost',
     killed: 'dead',

@@ -14,10 +14,10 @@ const LIMIT = 160_000
 const SMALL_LIMIT = 12_000
 /** More than the service of a process takes. */
 const SERVICE_BYTES = 1_000
-/** The bound of M3: the pause after a try in vain, and the longest pauses between two further tries. */
+/** The bound of C3: the pause after a try in vain, and the longest pauses between two further tries. */
 const RETURN_MS = 90_000
 
-/** Plays a story with users on each process. Checks M1 to M5 of `src/core/capacity.ts`, besides the promises of liveness. */
+/** Plays a story with users on each process. Checks C1 to C5 of `src/core/capacity.ts`, besides the promises of liveness. */
 export class CrowdedWorld {
   readonly #story: Story
   readonly #stage: Stage
@@ -85,11 +85,11 @@ export class CrowdedWorld {
   #watchMembers(tracker: Tracker, options: Options): void {
     const { permdownPeriodMs } = periodsOf(options)
     tracker.on('node_suspected', ({ node, reason }) => {
-      if (reason === 'flooding') this.#faults.push(`M1: ${tracker.name} suspects ${node.name}`)
+      if (reason === 'flooding') this.#faults.push(`C1: ${tracker.name} suspects ${node.name}`)
     })
     tracker.on('node_purged', ({ node: { name, reason, silentMs } }) => {
       if ((reason === 'silent' || reason === 'refused') && silentMs < permdownPeriodMs)
-        this.#faults.push(`M1: ${tracker.name} purged ${name} after ${silentMs} ms`)
+        this.#faults.push(`C1: ${tracker.name} purged ${name} after ${silentMs} ms`)
     })
   }
 
@@ -97,21 +97,21 @@ export class CrowdedWorld {
     crowd.change(this.#bytesEach * this.#random.pick([0.3, 1, 1, 1]))
     // After a restart, the users of the dead count until it is down.
     const hasRoom = this.#fullness <= 1 && this.#crowds.length <= this.#story.size
-    if (hasRoom) expect(crowd.refusals, 'M4: a load that fits is taken').toBe(0)
+    if (hasRoom) expect(crowd.refusals, 'C4: a load that fits is taken').toBe(0)
   }
 
   #checkCopies(observer: Tracker): void {
     const ofOthers = observer.list('room').filter(({ node }) => node !== observer.id)
-    expect(bytesOf(ofOthers), 'M3: the memory is bounded').toBeLessThanOrEqual(1.25 * LIMIT)
+    expect(bytesOf(ofOthers), 'C3: the memory is bounded').toBeLessThanOrEqual(1.25 * LIMIT)
     for (const { name, status, head, leftOut } of observer.diagnostics().nodes) {
       const owner = this.#living.find(({ tracker }) => tracker.name === name)
       if (owner === undefined || status !== 'up') continue
       const { incarnation, version } = internalsOf(owner.tracker).progress.headOf(owner.tracker.id)
       if (!isDeepStrictEqual(head, { incarnation, version })) continue
       const topics = observer.entriesOf(owner.tracker.id).map(({ topic }) => topic)
-      expect(topics, 'M2: the library has room').toContain('rollcall/presence/online')
+      expect(topics, 'C2: the library has room').toContain('rollcall/presence/online')
       const counted = owner.seenBy(observer).length + (leftOut ?? 0)
-      expect(counted, 'M5: a node says what it lacks').toBe(owner.seenBy(owner.tracker).length)
+      expect(counted, 'C5: a node says what it lacks').toBe(owner.seenBy(owner.tracker).length)
     }
   }
 
@@ -126,6 +126,6 @@ export class CrowdedWorld {
           .map((owner) => `${tracker.name} of ${owner.tracker.name}`),
       )
     for (let ms = 0; ms < RETURN_MS && lacks().length > 0; ms += 1_000) await this.#stage.run(1_000)
-    expect(lacks(), 'M3: all comes back').toEqual([])
+    expect(lacks(), 'C3: all comes back').toEqual([])
   }
 }

@@ -71,7 +71,7 @@ export class StatusWorld {
       if (this.#wrong().length > 0 && wasOutOfReach) await this.#stage.run(purgeMs + settleMs)
       expect(this.#table.size).toBeGreaterThan(0)
       expect(this.#wrong(), 'P6').toEqual([])
-      expect(this.#falseLeaves, 'S6').toEqual([])
+      expect(this.#falseLeaves, 'R6').toEqual([])
     } finally {
       await this.#stage.end()
     }

@@ -80,7 +80,7 @@ interface Life {
 /** No fault touches the first two nodes, or the link between them. */
 const SPARED = 2
 const STEP_MS = 250
-/** Their subscriptions come and go, so a member with `subscribedOnly` sends hints all the time. */
+/** Their subscriptions come and go, so a member with `subscribedOnly` sends interests all the time. */
 const ROOMS = ['red', 'green', 'blue']
 /** M4: an exchange with a frozen neighbour takes up to 10 s, and the wait for a stream 5 s. */
 const LONGEST_WAIT_MS = 20_000

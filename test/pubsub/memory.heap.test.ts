@@ -96,7 +96,7 @@ test(
 )
 
 test(
-  '100,000 hints and their flushes leave nothing behind, also if the sender is overdue',
+  '100,000 interests and their flushes leave nothing behind, also if the sender is overdue',
   () =>
     simulate(quiet, async (net) => {
       const [a, b] = await members(2, { net, logger: false }, { subscribedOnly: true })

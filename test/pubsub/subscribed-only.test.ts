@@ -145,7 +145,7 @@ describe('flush', () => {
   )
 
   it(
-    'waits for the next stream if the hint is lost with its connection',
+    'waits for the next stream if the interest is lost with its connection',
     withPair(async (a, b, net) => {
       expect(await isSent(a, b, 'new')).toBe(false)
       const seen = subscribe(b, 'new')
@@ -211,7 +211,7 @@ describe('a sender that does not answer', () => {
       subscribe(b, 'newer')
       await net.settle(b.pubsub.flush())
       expect(net.clock.now() - start).toBeCloseTo(5_000, -1)
-      // As a timer of the paused process would, before it reads the hint.
+      // As a timer of the paused process would, before it reads the interest.
       a.pubsub.publish(topic, 1)
       void a.pubsub.flush()
       publishAll(a, [2])

@@ -7,14 +7,14 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
  */
 const LONG: readonly string[] = [
   'test/hosts/drills.test.ts',
-  'test/cluster/churn.heap.test.ts',
+  'test/cluster/replication/churn.heap.test.ts',
   'test/promises/liveness.extra.test.ts',
   'test/promises/large.extra.test.ts',
   'test/promises/healthy.extra.test.ts',
   'test/promises/stories.extra.test.ts',
   'test/promises/memory.extra.test.ts',
-  'test/cluster/slow-splits.extra.test.ts',
-  'test/cluster/hostile.extra.test.ts',
+  'test/cluster/splits/slow-splits.extra.test.ts',
+  'test/cluster/trust/hostile.extra.test.ts',
   'test/released/upgrade.extra.test.ts',
   'test/processes/bad-releases.extra.test.ts',
   'test/processes/rolling.extra.test.ts',

@@ -70,7 +70,7 @@ export class Observer {
         pingIndirectly: () => Promise.resolve(false),
         pingThrough: (_, node) => Promise.resolve(this.answersPings.has(node)),
       },
-      challenges: { patienceMs: 0, send: (node) => this.asked.push(node) },
+      challenges: { extraWaitMs: 0, send: (node) => this.asked.push(node) },
       hints: {
         answerMs: resolved.probeTimeoutMs,
         areAsksFrequent: false,

@@ -43,7 +43,7 @@ export type Evidence =
   | { readonly is: 'hangingUp' }
   | { readonly is: 'disconnected'; readonly hasTimedOut: boolean }
   /** All its addresses are now those of a new node, or of one that has moved. */
-  | { readonly is: 'addressTaken' | 'addressClaimed' }
+  | { readonly is: 'addressTaken' | 'addressAnnounced' }
   /** Its addresses are those of this node. */
   | { readonly is: 'atOurAddress' }
   | { readonly is: 'hinted'; readonly kind: HintKind }
@@ -126,7 +126,7 @@ export interface Surroundings {
     readonly areAsksFrequent: boolean
     lastAt(node: NodeId): number
   }
-  readonly challenges: { readonly patienceMs: number }
+  readonly challenges: { readonly extraWaitMs: number }
   readonly requests: { readonly isOpen: boolean }
   readonly load: { readonly stretch: number }
   /** A time on the clock that counts only while this node runs. */

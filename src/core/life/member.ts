@@ -112,7 +112,7 @@ export interface Doubt {
   /** The run time at which its port was last checked because it is suspected. */
   readonly portCheckedAt?: number
   /** When it was last dialled because of what others say, or will be. By kind, since a node is often late before it dies. */
-  readonly checkedAt?: Readonly<Partial<Record<HintKind | 'claim', number>>>
+  readonly checkedAt?: Readonly<Partial<Record<HintKind | 'place', number>>>
   readonly search?: Search | undefined
   readonly questions?: Questions | undefined
 }

@@ -23,7 +23,7 @@ type Clue = EvidenceOf<
   | 'hangingUp'
   | 'disconnected'
   | 'addressTaken'
-  | 'addressClaimed'
+  | 'addressAnnounced'
   | 'atOurAddress'
   | 'contradicted'
   | 'dialled'
@@ -43,9 +43,9 @@ export function weighProof(member: Member, evidence: Clue, now: number, around: 
     // An address is no identity. So a node that is up is first asked whether it lives.
     case 'addressTaken':
       return to(withProof(member, { addressTakenAt: now }))
-    case 'addressClaimed': {
-      if (now - (doubt.checkedAt?.claim ?? -Infinity) < CHECK_INTERVAL_MS) return to(member)
-      const checked = withDoubt(member, { checkedAt: { ...doubt.checkedAt, claim: now } })
+    case 'addressAnnounced': {
+      if (now - (doubt.checkedAt?.place ?? -Infinity) < CHECK_INTERVAL_MS) return to(member)
+      const checked = withDoubt(member, { checkedAt: { ...doubt.checkedAt, place: now } })
       return to(withProof(checked, { addressTakenAt: now }), DIAL_CONFLICT)
     }
     // A dial would only reach this node itself.

@@ -209,7 +209,7 @@ function pingMeanwhile(member: Member, via: NodeId, now: number, around: Surroun
 }
 
 function noteQuestion(member: Member, isRepeat: boolean, now: number, around: Surroundings): Member {
-  const openUntil = around.runTime(now) + around.hints.answerMs + around.challenges.patienceMs
+  const openUntil = around.runTime(now) + around.hints.answerMs + around.challenges.extraWaitMs
   return withDoubt(member, { questions: { lastAt: now, openUntil, isRepeat } })
 }
 

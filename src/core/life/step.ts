@@ -31,7 +31,7 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
     case 'hangingUp':
     case 'disconnected':
     case 'addressTaken':
-    case 'addressClaimed':
+    case 'addressAnnounced':
     case 'atOurAddress':
     case 'contradicted':
     case 'dialled':

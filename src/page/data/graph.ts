@@ -9,15 +9,15 @@ const MAX_NODES = 100
  * The gravest first. `dead`: it did not answer, and another node has proof of its death. `lost`: at least half of the others doubt
  * it. `doubted`: some do. `mute`: none does, but it did not answer.
  */
-const STANDINGS = ['dead', 'lost', 'doubted', 'mute', 'trusted'] as const
+const STATUSES = ['dead', 'lost', 'doubted', 'mute', 'trusted'] as const
 
-export type Standing = (typeof STANDINGS)[number]
+export type Status = (typeof STATUSES)[number]
 
 export interface GraphNode {
   readonly id: string
   readonly name: string
   readonly zone: string
-  readonly standing: Standing
+  readonly status: Status
   /** Number of nodes that suspect it or have it as down. */
   readonly doubters: number
   readonly hasAnswered: boolean
@@ -57,13 +57,13 @@ export function graphOf({ views, unanswered }: Examination): Graph {
       id,
       name: nodeLabel(id, name),
       zone: zone ?? '',
-      standing: dead.has(id) ? ('dead' as const) : standingOf(count, others, hasAnswered),
+      status: dead.has(id) ? ('dead' as const) : statusOf(count, others, hasAnswered),
       doubters: count,
       hasAnswered,
     }
   })
   const drawn = all
-    .sort((a, b) => STANDINGS.indexOf(a.standing) - STANDINGS.indexOf(b.standing))
+    .sort((a, b) => STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status))
     .slice(0, MAX_NODES)
     .sort((a, b) => compareText(a.zone, b.zone) || compareText(a.name, b.name))
   const nodes = drawn.map((node, at) => ({ ...node, angle: (2 * Math.PI * (at + 0.5)) / drawn.length }))
@@ -84,7 +84,7 @@ export function graphOf({ views, unanswered }: Examination): Graph {
   return { nodes, links, omitted: all.length - nodes.length }
 }
 
-function standingOf(doubters: number, others: number, hasAnswered: boolean): Standing {
+function statusOf(doubters: number, others: number, hasAnswered: boolean): Status {
   if (doubters === 0) return hasAnswered ? 'trusted' : 'mute'
   return 2 * doubters >= others ? 'lost' : 'doubted'
 }

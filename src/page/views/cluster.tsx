@@ -2,7 +2,7 @@ import type { VNode } from 'preact'
 import { useMemo } from 'preact/hooks'
 import type { Examination } from '../../registry/operations/doctor/types.ts'
 import { counted, type Tone } from '../data/format.ts'
-import { graphOf, type GraphNode, type Standing } from '../data/graph.ts'
+import { graphOf, type GraphNode, type Status } from '../data/graph.ts'
 import { endOf, labelsOf } from '../data/labels.ts'
 import { hrefOf } from '../data/route.ts'
 import { usePage } from '../ui/page-context.ts'
@@ -53,15 +53,14 @@ const RADIUS = 150
 const MAX_ROOMY_NODES = 20
 
 /** The sign is inside a node, for people who do not see its colour. */
-const LOOKS: Readonly<
-  Record<Standing, { readonly tone: Tone; readonly sign: string; readonly text: string }>
-> = {
-  trusted: { tone: 'good', sign: '', text: 'nobody doubts it' },
-  doubted: { tone: 'warn', sign: '!', text: 'some doubt it' },
-  lost: { tone: 'warn', sign: '!!', text: 'half or more doubt it' },
-  dead: { tone: 'bad', sign: '×', text: 'dead' },
-  mute: { tone: 'neutral', sign: '?', text: 'no answer' },
-}
+const LOOKS: Readonly<Record<Status, { readonly tone: Tone; readonly sign: string; readonly text: string }>> =
+  {
+    trusted: { tone: 'good', sign: '', text: 'nobody doubts it' },
+    doubted: { tone: 'warn', sign: '!', text: 'some doubt it' },
+    lost: { tone: 'warn', sign: '!!', text: 'half or more doubt it' },
+    dead: { tone: 'bad', sign: '×', text: 'dead' },
+    mute: { tone: 'neutral', sign: '?', text: 'no answer' },
+  }
 
 const pointAt = (angle: number, radius = RADIUS): readonly [number, number] => [
   radius * Math.sin(angle),
@@ -113,12 +112,12 @@ function Dot({
   readonly label: string
   readonly isRoomy: boolean
 }): VNode {
-  const { id, name, zone, standing, doubters, hasAnswered, angle } = node
-  const { tone, sign } = LOOKS[standing]
+  const { id, name, zone, status, doubters, hasAnswered, angle } = node
+  const { tone, sign } = LOOKS[status]
   const title = [
     name,
     zone,
-    standing === 'dead' && 'dead',
+    status === 'dead' && 'dead',
     doubters > 0 && `doubted by ${counted(doubters, 'node')}`,
     !hasAnswered && 'did not answer',
   ]

@@ -39,7 +39,7 @@ type Message = { readonly topic: string } & (
 /** The default of `guardSocket`. It holds until the first heartbeat. */
 const PERIOD_MS = 15_000
 /** After so many periods without a message, the server counts as hung. */
-const PATIENCE = 2
+const SILENT_PERIODS = 2
 /** How long the next list of a new connection may take. By default, a server waits up to 5 s for its option `fetch`. */
 const LIST_MS = 6_000
 const PRESENCE_EVENTS: readonly unknown[] = ['presence_state', 'presence_diff', 'presence_count']
@@ -82,7 +82,7 @@ export function followPresence<Meta = JsonObject>(
   /** The view is from before the program's own `close()` or `reconnect()`, so none of it may become live again. */
   let isOutdated = false
   let view: PresenceView = { isLive: false, rooms: {}, counts: {} }
-  let [periodMs, patience] = [PERIOD_MS, PATIENCE]
+  let [periodMs, silentPeriods] = [PERIOD_MS, SILENT_PERIODS]
   let timer: ReturnType<typeof setTimeout> | undefined
   /** Whether the present connection has sent a list or a count. */
   let hasList = false
@@ -130,12 +130,12 @@ export function followPresence<Meta = JsonObject>(
   const onSilence = (): void => {
     // The server may be well, and only need long to send a large list over a slow link. So the next connection gets
     // twice the time.
-    patience *= 2
+    silentPeriods *= 2
     giveUp()
   }
   const watch = (): void => {
     clearTimeout(timer)
-    timer = setTimeout(onSilence, patience * periodMs)
+    timer = setTimeout(onSilence, silentPeriods * periodMs)
   }
 
   socket.addEventListener('open', watch)
@@ -156,7 +156,7 @@ export function followPresence<Meta = JsonObject>(
     const message = parse(data)
     if (message?.event === 'heartbeat' && message.payload?.periodMs !== undefined) {
       periodMs = message.payload.periodMs
-      if (hasList) patience = PATIENCE
+      if (hasList) silentPeriods = SILENT_PERIODS
     }
     // The timer is renewed before the message is shown, because `show` may throw or close the socket.
     watch()

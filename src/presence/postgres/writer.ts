@@ -220,7 +220,7 @@ export class Writer {
   async #compare(): Promise<void> {
     this.#mustCompare = false
     if (!this.#role.isAuthoritative()) return
-    // The saved time will claim that every online row was true. So the leaves that are still waiting must be saved first.
+    // The saved time will say that every online row was true. So the leaves that are still waiting must be saved first.
     for (let left = this.#unsaved.size; left > 0; left -= BATCH_SIZE) await this.#saveBatch()
     await this.#retryLeaves()
     const comparedAt = await this.#table.comparedAt()

@@ -17,7 +17,7 @@ export interface Change extends KeyState {
   notedAt: number
   /** A fault was near. So another node may have reported something else, or the reporter may not know of it. */
   isDoubted: boolean
-  /** This node had the connection or an office, so it makes sure that the reporter knows. */
+  /** This node had the connection, or was reporter or deputy, so it makes sure that the reporter knows. */
   isMine: boolean
   /** The key came and went before it was reported as online. */
   visit?: KeyState | undefined

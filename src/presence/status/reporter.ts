@@ -3,18 +3,18 @@ import type { Entry, NodeId } from '../../core/frame.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
 import type { PresenceNode } from '../node.ts'
 import { isComplete } from '../../tracker/knowledge/reasons.ts'
-import { CLAIM_TOPICS, NOTE_TOPICS } from '../../tracker/trust/entry-kinds.ts'
+import { CANDIDACY_TOPICS, NOTE_TOPICS } from '../../tracker/trust/entry-kinds.ts'
 import type { CloseHook, Diff, NodeInfo } from '../../tracker/types.ts'
 import { Monitor } from '../../tracker/monitors/monitor.ts'
 import { isUserTopic } from '../arguments.ts'
 import { idOf, Notes, readNote } from '../notes.ts'
 import type { OnlineKeys } from '../online-keys.ts'
 import { KeyTimes } from './key-times.ts'
-import { Office, type Audience, type Roles } from './office.ts'
+import { Election, type Audience, type Roles } from './election.ts'
 import { RecentChanges, type Change, type KeyState } from './recent-changes.ts'
 
 const TICK_MS = 250
-/** The claims of nodes that began to listen together with this one may be on their way for so long. */
+/** The candidacies of nodes that began to listen together with this one may be on their way for so long. */
 const SPREAD_MS = 1_000
 /**
  * When a node with many users is killed, their reports are spread over several turns of the event loop, so that they do
@@ -30,12 +30,12 @@ export interface Status extends Readonly<KeyState> {
   readonly at: number
 }
 
-/** Keeps the promise of the event `status` for one audience, while a presence has a member of it. PROTOCOL.md has the rules S1 to S8. */
+/** Keeps the promise of the event `status` for one audience, while a presence has a member of it. PROTOCOL.md has the rules R1 to R8. */
 export class StatusReporter {
   readonly #local: PresenceNode
   readonly #keys: OnlineKeys
   readonly #report: (statuses: readonly Status[]) => void
-  readonly #office: Office
+  readonly #election: Election
   readonly #reminders: Notes
   readonly #times: KeyTimes
   readonly #recent = new RecentChanges()
@@ -48,9 +48,9 @@ export class StatusReporter {
   #state: 'starting' | 'reporting' | 'following' | 'leaving' = 'starting'
   /** The time for which this reporter has run, ms. Each tick adds `TICK_MS`, so a pause of the process does not count. */
   #runTime = 0
-  #inOfficeAt = -Infinity
+  #hadRoleAt = -Infinity
   #lastAt = 0
-  /** What it knew when it gave up its claim. It gets no events from then on. */
+  /** What it knew when it gave up its candidacy. It gets no events from then on. */
   #leaving:
     | {
         readonly leaves: KeyState[]
@@ -75,7 +75,7 @@ export class StatusReporter {
     this.#report = report
     this.#settleMs = local.options.downPeriodMs + graceMs
     this.#times = new KeyTimes(local)
-    this.#office = new Office(local, audience)
+    this.#election = new Election(local, audience)
     this.#reminders = new Notes(local, NOTE_TOPICS.reminders, this.#settleMs)
     this.#tick = local.clock.setTimer(this.#onTick, TICK_MS)
     for (const entry of keys.all()) this.changed(entry, true)
@@ -103,14 +103,14 @@ export class StatusReporter {
   }
 
   /**
-   * Gives up the claim, and ends a second later. The others may do the same meanwhile, so this one may still turn out to be the last.
-   * Or its node may close, and end the users that it has spared (S6).
+   * Gives up the candidacy, and ends a second later. The others may do the same meanwhile, so this one may still turn out to be the last.
+   * Or its node may close, and end the users that it has spared (R6).
    */
   leave(): void {
-    if (this.#local.tracker.closed) this.#end(this.#office.hasOthers())
+    if (this.#local.tracker.closed) this.#end(this.#election.hasOthers())
     else {
       this.#handOver()
-      if (!this.#office.hasOthers() && !this.#reportLast()) this.#end(false)
+      if (!this.#election.hasOthers() && !this.#reportLast()) this.#end(false)
     }
   }
 
@@ -134,7 +134,7 @@ export class StatusReporter {
   #note(state: KeyState): Change {
     const change = this.#recent.note(state, this.#runTime)
     change.isMine ||=
-      state.entry.node === this.#local.tracker.id || this.#runTime < this.#inOfficeAt + this.#settleMs
+      state.entry.node === this.#local.tracker.id || this.#runTime < this.#hadRoleAt + this.#settleMs
     return change
   }
 
@@ -152,7 +152,7 @@ export class StatusReporter {
       if (isUserTopic(entry.topic)) this.#note(this.#joinOf(entry))
       else if (entry.topic === NOTE_TOPICS.reminders && !isOwn) this.#onReminder(entry)
     }
-    if (!isOwn && reason !== undefined && leaves.some(({ topic }) => topic === CLAIM_TOPICS.status)) {
+    if (!isOwn && reason !== undefined && leaves.some(({ topic }) => topic === CANDIDACY_TOPICS.status)) {
       if (reason === 'silent') this.#lost.add(node)
       this.#doubtAll()
     }
@@ -174,7 +174,7 @@ export class StatusReporter {
 
   /**
    * The reporter was suspected, and answers again. It catches up by a sync, which leaves out the users who came and
-   * went meanwhile. So the recent changes are doubted (S3).
+   * went meanwhile. So the recent changes are doubted (R3).
    */
   readonly #onRecovered = ({ node }: { readonly node: NodeInfo }): void => {
     if (node.id === this.#roles.reporter) this.#doubtRecent()
@@ -182,7 +182,7 @@ export class StatusReporter {
 
   /**
    * Another listener may have missed changes, or reported wrong ones. So all remembered changes and all online keys are
-   * due again (S4).
+   * due again (R4).
    */
   #doubtAll(): void {
     for (const change of this.#recent.all) change.notedAt = this.#runTime
@@ -210,7 +210,7 @@ export class StatusReporter {
         break
       }
       // A user of this node is reported only when the deputy has its entry. If this node were killed before that,
-      // nobody would report that the user has left (S2).
+      // nobody would report that the user has left (R2).
       const join = change.online ? change.entry : change.visit?.entry
       if (join?.node === this.#local.tracker.id && join.ref > this.#roles.witnessed) continue
       statuses.push(...this.#statusesOf(change))
@@ -220,21 +220,21 @@ export class StatusReporter {
 
   #statusesOf(change: Change): Status[] {
     const { entry, online, since, visit } = change
-    const stamp = (): number => {
+    const timestamp = (): number => {
       this.#lastAt = Math.max(this.#lastAt, this.#times.now)
       return (change.reportedAt = Math.max(this.#lastAt, change.reportedAt + 1))
     }
     this.#recent.setDue(change, false)
     change.visit = undefined
-    const before = visit === undefined || online ? [] : [{ ...visit, at: stamp() }]
-    return [...before, { entry, online, since, at: stamp() }]
+    const before = visit === undefined || online ? [] : [{ ...visit, at: timestamp() }]
+    return [...before, { entry, online, since, at: timestamp() }]
   }
 
   #review(): void {
     const before = this.#roles
-    const roles = this.#office.review()
+    const roles = this.#election.review()
     this.#roles = roles
-    if (roles.mine !== undefined) this.#inOfficeAt = this.#runTime
+    if (roles.mine !== undefined) this.#hadRoleAt = this.#runTime
     if (roles.mine !== 'reporter') {
       if (this.#state === 'reporting' && this.#lastAt > 0) {
         this.#reminders.write({})
@@ -244,15 +244,15 @@ export class StatusReporter {
       if (roles.reporter !== undefined) this.#state = 'following'
     } else if (this.#state === 'reporting') {
       if (roles.deputy !== undefined && roles.deputy !== before.deputy) this.#remindOfHeld()
-    } else if (this.#knowsAllClaims()) {
-      // This node takes over, and cannot know which recent changes its predecessor has reported (S3).
+    } else if (this.#knowsAllCandidacies()) {
+      // This node takes over, and cannot know which recent changes its predecessor has reported (R3).
       if (this.#state === 'following') this.#doubtRecent()
       if (roles.deputy !== undefined) this.#remindOfHeld()
       this.#state = 'reporting'
     }
   }
 
-  #knowsAllClaims(): boolean {
+  #knowsAllCandidacies(): boolean {
     const { tracker, knowledge } = this.#local
     if (!knowledge.has('status')) return false
     return this.#state === 'following' || this.#runTime >= SPREAD_MS || tracker.nodes().length === 1
@@ -275,7 +275,7 @@ export class StatusReporter {
     this.#tick = this.#local.clock.setTimer(this.#onTick, TICK_MS)
     this.#schedule()
     if (this.#leaving !== undefined && this.#runTime > this.#leaving.at + SPREAD_MS)
-      this.#end(this.#office.hasOthers())
+      this.#end(this.#election.hasOthers())
     if (this.#leaving !== undefined || this.#runTime % 1_000 !== 0) return
     // A reporter that is silent may be dead, and its successor needs these changes. So they are kept longer by the time
     // of its silence.
@@ -285,7 +285,7 @@ export class StatusReporter {
 
   /**
    * The settling time of a change is over. If it was doubted, the reporter reports it once more, and another listener
-   * reminds the reporter of it. Otherwise it is forgotten (S5).
+   * reminds the reporter of it. Otherwise it is forgotten (R5).
    */
   #settle(change: Change): void {
     if (this.#state === 'following') {
@@ -320,8 +320,8 @@ export class StatusReporter {
     this.#leaving = { leaves, dropped, at: this.#runTime, wasReporting: this.#state === 'reporting' }
     this.#local.tracker.off('diff', this.#onDiff).off('node_recovered', this.#onRecovered)
     for (const event of OUTCOMES) this.#local.tracker.off(event, this.#onOutcome)
-    this.#office.leave()
-    if (this.#office.hasOthers()) this.#remindOfAll()
+    this.#election.leave()
+    if (this.#election.hasOthers()) this.#remindOfAll()
     if (this.#lost.size > 0) this.#reminders.write({})
     this.#state = 'leaving'
     this.#local.tracker.flush()
@@ -338,10 +338,10 @@ export class StatusReporter {
     }
     this.#handOver()
     // A user who has just left may have returned, with a write that is still on its way.
-    const exchanges = this.#office.hasOthers() || this.#keys.held().some(({ node }) => node !== id)
+    const exchanges = this.#election.hasOthers() || this.#keys.held().some(({ node }) => node !== id)
     const head = progress.headOf(id)
     const isReached = (node: NodeId): boolean => deliveries.hasReached(node, head)
-    return { exchanges, finish: () => this.#end(this.#office.hasOthers(isReached)) }
+    return { exchanges, finish: () => this.#end(this.#election.hasOthers(isReached)) }
   }
 
   /** Returns a function that tells whether a user has a connection on a node that stays up. */
@@ -367,7 +367,7 @@ export class StatusReporter {
     if (!hasSuccessor) this.#reportLast()
   }
 
-  /** The last listener reports the users of the nodes that close as offline (S6). Returns whether it has spared others. */
+  /** The last listener reports the users of the nodes that close as offline (R6). Returns whether it has spared others. */
   #reportLast(): boolean {
     if (this.#leaving === undefined) return false
     const { leaves, wasReporting } = this.#leaving

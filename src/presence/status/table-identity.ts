@@ -21,7 +21,7 @@ export const identityOf = (server: string, database: string, schema: string): Ta
   instance: hashOf([server, database, schema]),
 })
 
-/** The writers of one presence that use the same name have one claim, even if their databases differ. */
+/** The writers of one presence that use the same name have one candidacy, even if their databases differ. */
 export function combined(identities: readonly TableIdentity[]): TableIdentity {
   const instances = [...new Set(identities.map(({ instance }) => instance))].sort()
   const places = [...new Set(identities.map(({ place }) => place))]

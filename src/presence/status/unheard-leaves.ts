@@ -5,12 +5,12 @@ import { inBackground } from '../../base/time/system.ts'
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import { Monitor } from '../../tracker/monitors/monitor.ts'
-import { CLAIM_TOPICS, NOTE_TOPICS } from '../../tracker/trust/entry-kinds.ts'
+import { CANDIDACY_TOPICS, NOTE_TOPICS } from '../../tracker/trust/entry-kinds.ts'
 import type { Diff } from '../../tracker/types.ts'
 import { isUserTopic } from '../arguments.ts'
 import type { PresenceNode } from '../node.ts'
 import { idOf, Notes } from '../notes.ts'
-import { audienceOf } from './office.ts'
+import { audienceOf } from './election.ts'
 
 const SWEEP_MS = 1_000
 /** The part of the room for notes that these reminders may fill. The audiences that still listen need the rest. */
@@ -28,10 +28,10 @@ interface Leave {
 const followed = new WeakSet<object>()
 
 /**
- * While an audience is unheard, writes a reminder of each user who has left this node, so that its next listener can report them (S8).
+ * While an audience is unheard, writes a reminder of each user who has left this node, so that its next listener can report them (R8).
  * It runs until the node closes, because users stay when their presence closes.
  *
- * An audience is unheard from the end of one of its claims until this node has known another one for a settling time, or for
+ * An audience is unheard from the end of one of its candidacies until this node has known another one for a settling time, or for
  * `permdownPeriodMs` if none comes. A younger listener does not count, because it may get this node's entries only after the leave.
  */
 export class UnheardLeaves {
@@ -40,9 +40,9 @@ export class UnheardLeaves {
   readonly #reminders: Notes
   /** The last leave of each key. While somebody listens, only the recent ones, which that listener may miss if it closes now. */
   readonly #leaves = new ChurnMap<string, Leave>()
-  /** When this node first saw each claim. */
-  #claims = new Map<string, number>()
-  /** When each unheard audience last lost a claim. */
+  /** When this node first saw each candidacy. */
+  #candidacies = new Map<string, number>()
+  /** When each unheard audience last lost a candidacy. */
   readonly #endedAt = new Map<Json | undefined, number>()
   #unheardUntil = -Infinity
   #hasWarned = false
@@ -66,8 +66,8 @@ export class UnheardLeaves {
   #apply({ node, joins, leaves }: Diff): void {
     const { tracker, clock } = this.#local
     if (tracker.closed) return
-    if (joins.some(isClaim) || leaves.some(isClaim)) this.#reviewAudiences(leaves.filter(isClaim))
-    if (!this.#isUnheard && tracker.count(CLAIM_TOPICS.status) === 0) return
+    if (joins.some(isCandidacy) || leaves.some(isCandidacy)) this.#reviewAudiences(leaves.filter(isCandidacy))
+    if (!this.#isUnheard && tracker.count(CANDIDACY_TOPICS.status) === 0) return
     const isOwn = node === tracker.id
     if (!isOwn && this.#leaves.size === 0) return
     // If a user has moved on and left there, the reminder needs that later time.
@@ -89,13 +89,15 @@ export class UnheardLeaves {
 
   #reviewAudiences(ended: readonly Entry<Json>[]): void {
     const { tracker, clock, options } = this.#local
-    const [now, claims] = [clock.now(), tracker.list(CLAIM_TOPICS.status)]
-    const seenAt = (claim: Entry<Json>): number => this.#claims.get(idOfClaim(claim)) ?? now
-    this.#claims = new Map(claims.map((claim) => [idOfClaim(claim), seenAt(claim)]))
-    for (const claim of ended) this.#endedAt.set(audienceOf(claim), now)
+    const [now, candidacies] = [clock.now(), tracker.list(CANDIDACY_TOPICS.status)]
+    const seenAt = (candidacy: Entry<Json>): number => this.#candidacies.get(idOfCandidacy(candidacy)) ?? now
+    this.#candidacies = new Map(candidacies.map((candidacy) => [idOfCandidacy(candidacy), seenAt(candidacy)]))
+    for (const candidacy of ended) this.#endedAt.set(audienceOf(candidacy), now)
     this.#unheardUntil = -Infinity
     for (const [audience, endedAt] of this.#endedAt) {
-      const oldest = Math.min(...claims.filter((claim) => audienceOf(claim) === audience).map(seenAt))
+      const oldest = Math.min(
+        ...candidacies.filter((candidacy) => audienceOf(candidacy) === audience).map(seenAt),
+      )
       const until = Math.min(oldest + this.#settleMs, endedAt + options.permdownPeriodMs)
       if (until <= now) this.#endedAt.delete(audience)
       this.#unheardUntil = Math.max(this.#unheardUntil, until)
@@ -147,6 +149,6 @@ export class UnheardLeaves {
   }
 }
 
-const isClaim = ({ topic }: Entry<Json>): boolean => topic === CLAIM_TOPICS.status
+const isCandidacy = ({ topic }: Entry<Json>): boolean => topic === CANDIDACY_TOPICS.status
 
-const idOfClaim = ({ node, incarnation, ref }: Entry<Json>): string => `${node} ${incarnation} ${ref}`
+const idOfCandidacy = ({ node, incarnation, ref }: Entry<Json>): string => `${node} ${incarnation} ${ref}`

@@ -91,7 +91,7 @@ export class SmoothTurns {
   }
 
   /** Present gains, as shares of the sum of all weights. */
-  standings(): number[] {
+  credits(): number[] {
     this.#leaveCycle()
     return this.#seats.map((seat) => gainOf(seat) / this.#scaledTo)
   }
@@ -149,7 +149,7 @@ export class SmoothTurns {
     return low
   }
 
-  /** Each instance keeps its standing under the new sum of the weights. */
+  /** Each instance keeps its credit under the new sum of the weights. */
   #rescale(): void {
     const middle = this.#sumOfGains / this.#seats.length
     const factor = this.#total / this.#scaledTo

@@ -55,18 +55,18 @@ export class Weighted implements Balancer {
   }
 
   #take(hits: Hits): void {
-    const known = this.#turns.standings()
-    const before = new Map(known.map((standing, at) => [this.#hits.at(at)?.service.id, standing]))
-    const standings = hits.map(({ service }) => before.get(service.id))
-    const kept = standings.filter((standing) => standing !== undefined)
+    const known = this.#turns.credits()
+    const before = new Map(known.map((credit, at) => [this.#hits.at(at)?.service.id, credit]))
+    const credits = hits.map(({ service }) => before.get(service.id))
+    const kept = credits.filter((credit) => credit !== undefined)
     const middle = kept.length === 0 ? 0 : sum(kept) / kept.length
     const isFirst = before.size === 0
     const scale = new Scale(hits.map(weightOf))
     const weights = hits.map((hit) => scale.unitsOf(weightOf(hit)))
     const total = sum(weights)
     // Random whole numbers, so that many callers with few calls each start at different instances.
-    const gains = standings.map((standing = isFirst ? this.#random.next() : middle) =>
-      Math.round((standing - middle) * total),
+    const gains = credits.map((credit = isFirst ? this.#random.next() : middle) =>
+      Math.round((credit - middle) * total),
     )
     this.#hits = hits
     this.#scale = scale

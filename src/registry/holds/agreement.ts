@@ -21,7 +21,7 @@ export interface Instances {
   readonly nodes: ReadonlySet<NodeId>
   readonly map: KeyMap
   /** Of the ready nodes. */
-  readonly terms: ReadonlyMap<NodeId, string>
+  readonly placements: ReadonlyMap<NodeId, string>
   readonly ownLevers: readonly OwnLever[]
   /** The refs of the instances of this node that are within their `observeMs`. */
   readonly observed: readonly number[]
@@ -42,7 +42,7 @@ export type Gate =
 
 const FIRST_ANSWERS: Awaited = { is: 'first answers' }
 
-/** At the start of a spell, every rival delays all keys for so long. One that has not answered by then may hang, ms. */
+/** At the start of an epoch, every rival delays all keys for so long. One that has not answered by then may hang, ms. */
 const ANSWER_MS = 200
 
 /**
@@ -70,15 +70,15 @@ export class Agreement {
   readonly #name: string
   readonly #monitor: Monitor
   readonly #onSynced: () => void
-  #terms: string | undefined
-  #spell = 0
-  #spellBeganAt = 0
-  #spellWallMs = 0
+  #placement: string | undefined
+  #epoch = 0
+  #epochBeganAt = 0
+  #epochWallMs = 0
   #isSure = false
   #wasSure = false
   /** The one question to all nodes. */
   #asked: Promise<void> | undefined
-  /** Whether half of the nodes that take keys have agreed at some time in this spell. */
+  /** Whether half of the nodes that take keys have agreed at some time in this epoch. */
   #hasHalf = false
   #published: Roster | undefined
   /** The present stamps, and past ones that a roster still has. */
@@ -106,12 +106,13 @@ export class Agreement {
    */
   review(instances: Instances, rosters: ReadonlyMap<NodeId, Roster>, takesKeys: boolean): void {
     const { tracker, clock, options } = this.#parts
-    const terms = new Map(instances.terms)
-    if (!takesKeys) terms.delete(tracker.id)
-    if (this.#spell === 0 || terms.get(tracker.id) !== this.#terms) this.#beginSpell(terms.get(tracker.id))
-    const spellOf = (node: NodeId): number | undefined =>
-      node === tracker.id ? this.#spell : rosters.get(node)?.spell
-    const stamps = new Map([...terms].map(([node, text]) => [node, stampOf(text, spellOf(node))]))
+    const placements = new Map(instances.placements)
+    if (!takesKeys) placements.delete(tracker.id)
+    if (this.#epoch === 0 || placements.get(tracker.id) !== this.#placement)
+      this.#beginEpoch(placements.get(tracker.id))
+    const epochOf = (node: NodeId): number | undefined =>
+      node === tracker.id ? this.#epoch : rosters.get(node)?.spell
+    const stamps = new Map([...placements].map(([node, text]) => [node, stampOf(text, epochOf(node))]))
     const own = stamps.get(tracker.id)
 
     // Most rosters are equal, so each text is read once.
@@ -120,7 +121,7 @@ export class Agreement {
       sets.getOrInsertComputed(text, () => new Set(text.split(' ')))
     const [rivals, sureNodes]: [NodeId[], NodeId[]] = [[], []]
     const now = clock.now()
-    const voteAt = this.#spellBeganAt + Math.max(ANSWER_MS, options.downPeriodMs / 2)
+    const voteAt = this.#epochBeganAt + Math.max(ANSWER_MS, options.downPeriodMs / 2)
     let agreeing = 1
     for (const node of instances.nodes) {
       if (node === tracker.id) continue
@@ -142,11 +143,11 @@ export class Agreement {
     const lists = [...sets.values()]
     const past = takesKeys ? [...this.#known].filter((stamp) => lists.some((list) => list.has(stamp))) : []
     // A full node may have dropped the roster of an instance that is known here.
-    const withoutRoster = terms.values().map((text) => stampOf(text))
+    const withoutRoster = placements.values().map((text) => stampOf(text))
     this.#known = new Set([...stamps.values(), ...withoutRoster, ...past])
     const news = lists.find((list) => list.has(own ?? '') && !list.isSubsetOf(this.#known))
     const informed = news && rosters.entries().find(([, roster]) => sets.get(roster.stamps) === news)?.[0]
-    const answersAt = this.#hasHalf ? this.#spellBeganAt + ANSWER_MS : voteAt
+    const answersAt = this.#hasHalf ? this.#epochBeganAt + ANSWER_MS : voteAt
     const awaitsAnswers = rivals.length > 0 && now < answersAt
     this.dueAt = [answersAt, voteAt].find((at) => rivals.length > 0 && now < at) ?? Infinity
     const [rival] = awaitsAnswers ? rivals : []
@@ -156,9 +157,9 @@ export class Agreement {
     const state = own === undefined ? 'out' : this.#isSure ? 'sure' : 'new'
     const listed = [...stamps.values()].sort().join(' ')
     const { ownLevers: levers, observed } = instances
-    const since = this.#spellWallMs
+    const since = this.#epochWallMs
     this.#publish({
-      spell: this.#spell,
+      spell: this.#epoch,
       state,
       stamps: listed,
       levers,
@@ -190,17 +191,17 @@ export class Agreement {
     return new KeyMap(this.#parts, this.#name, known)
   }
 
-  #beginSpell(terms: string | undefined): void {
-    const spell = ++this.#spell
-    this.#terms = terms
-    this.#spellBeganAt = this.#parts.clock.now()
-    this.#spellWallMs = this.#parts.clock.wallNow()
+  #beginEpoch(placement: string | undefined): void {
+    const epoch = ++this.#epoch
+    this.#placement = placement
+    this.#epochBeganAt = this.#parts.clock.now()
+    this.#epochWallMs = this.#parts.clock.wallNow()
     this.#isSure = this.#hasHalf = false
-    if (terms === undefined) return
+    if (placement === undefined) return
     const isFirst = this.#asked === undefined
     this.#asked ??= this.#askAll()
     void Promise.all([this.#asked, isFirst || this.#parts.deliveries.exchanged()]).then(() => {
-      if (spell !== this.#spell) return
+      if (epoch !== this.#epoch) return
       this.#isSure = true
       this.#onSynced()
     })

@@ -6,7 +6,7 @@ import { hashText } from '../balance/hash.ts'
 import { instanceId, type ServiceEntry } from '../definition/instance.ts'
 import { allClaims } from '../state/claims.ts'
 import type { OwnHold } from './own-hold.ts'
-import type { Standing } from './standing.ts'
+import type { Eligibility } from './eligibility.ts'
 
 /** Each move costs the holder a save, and the next one a load. So the releases set the pace. */
 const MAX_OPEN = 32
@@ -27,7 +27,7 @@ interface HeldService {
 export class Moves {
   readonly #parts: MovesParts
   readonly #service: HeldService
-  readonly #standing: Pick<Standing, 'map' | 'movesTo'>
+  readonly #eligibility: Pick<Eligibility, 'map' | 'movesTo'>
   readonly #tell: (hold: OwnHold, target: ServiceEntry) => void
   /** Told to move, and not released yet. */
   readonly #open = new Set<OwnHold>()
@@ -45,12 +45,12 @@ export class Moves {
   constructor(
     parts: MovesParts,
     service: HeldService,
-    standing: Pick<Standing, 'map' | 'movesTo'>,
+    eligibility: Pick<Eligibility, 'map' | 'movesTo'>,
     tell: (hold: OwnHold, target: ServiceEntry) => void,
   ) {
     this.#parts = parts
     this.#service = service
-    this.#standing = standing
+    this.#eligibility = eligibility
     this.#tell = tell
   }
 
@@ -94,15 +94,15 @@ export class Moves {
 
   #findWaiting(): void {
     this.#isOutdated = false
-    for (const id of this.#samples.keys()) if (!this.#standing.map.ready.has(id)) this.#samples.delete(id)
+    for (const id of this.#samples.keys()) if (!this.#eligibility.map.ready.has(id)) this.#samples.delete(id)
     this.#waiting = new Set(this.#service.holds.filter((hold) => this.#targetOf(hold) !== undefined))
   }
 
   /** Undefined if the hold stays for now. */
   #targetOf({ key, ref, isMovable, notice }: OwnHold): ServiceEntry | undefined {
-    const owner = isMovable && notice === undefined ? this.#standing.map.ownerOf(key) : undefined
+    const owner = isMovable && notice === undefined ? this.#eligibility.map.ownerOf(key) : undefined
     if (owner === undefined || (owner.node === this.#parts.tracker.id && owner.ref === ref)) return undefined
-    const moves = this.#standing.movesTo(owner)
+    const moves = this.#eligibility.movesTo(owner)
     return moves === 'all' || (moves === 'sample' && pointOf(key) <= this.#sampleOf(owner))
       ? owner
       : undefined
@@ -110,7 +110,7 @@ export class Moves {
 
   #sampleOf(instance: ServiceEntry): number {
     return this.#samples.getOrInsertComputed(instanceId(instance), () => {
-      const { map } = this.#standing
+      const { map } = this.#eligibility
       const claims = allClaims(this.#parts.tracker, this.#service.name)
       const share = claims.filter(({ key, isMovable }) => isMovable && map.ownerOf(key) === instance)
       const points = share.map(({ key }) => pointOf(key)).sort((a, b) => a - b)

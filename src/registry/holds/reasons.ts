@@ -1,6 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { Awaited } from './agreement.ts'
-import type { Obstacle, Standing, StandingParts } from './standing.ts'
+import type { Obstacle, Eligibility, EligibilityParts } from './eligibility.ts'
 
 export const OBSTACLES = {
   paused: 'this process was paused for half of downPeriodMs, so another one may have taken its keys',
@@ -10,18 +10,18 @@ export const OBSTACLES = {
 
 export const NONE_READY = 'no instance is ready'
 
-type ReasonsParts = Pick<StandingParts, 'tracker' | 'nodeInfo' | 'majority'>
+type ReasonsParts = Pick<EligibilityParts, 'tracker' | 'nodeInfo' | 'majority'>
 
 /** Says in words why this process does not get a key of a service, for errors and for the log. */
 export class Reasons {
   readonly #parts: ReasonsParts
   readonly #name: string
-  readonly #standing: Pick<Standing, 'isOut'>
+  readonly #eligibility: Pick<Eligibility, 'isOut'>
 
-  constructor(parts: ReasonsParts, name: string, standing: Pick<Standing, 'isOut'>) {
+  constructor(parts: ReasonsParts, name: string, eligibility: Pick<Eligibility, 'isOut'>) {
     this.#parts = parts
     this.#name = name
-    this.#standing = standing
+    this.#eligibility = eligibility
   }
 
   nameOf(node: NodeId): string {
@@ -43,7 +43,7 @@ export class Reasons {
   }
 
   ofFreeKey(owner: NodeId): string {
-    const why = this.#standing.isOut(owner)
+    const why = this.#eligibility.isOut(owner)
       ? 'takes no keys at present'
       : 'leaves it free. Each instance of the service must keep asking for it'
     return this.ofSilence(owner) ?? `it belongs to ${this.nameOf(owner)}, which ${why}`

@@ -9,7 +9,7 @@ import type { KeyMap } from './key-map.ts'
 
 /** What a node tells the other nodes of a service that uses holds. `Agreement` has the rules. */
 export type Roster = {
-  /** Rises whenever the share of this node in the keys changes. */
+  /** Its epoch. It rises whenever the share of this node in the keys changes. */
   readonly spell: number
   /** `out`: it takes no keys. `new`: it may not know of all other instances yet. */
   readonly state: 'out' | 'new' | 'sure'
@@ -18,7 +18,7 @@ export type Roster = {
   readonly levers: readonly OwnLever[]
   /** The refs of its instances that are within their `observeMs`. Missing if there are none. */
   readonly observed?: readonly number[]
-  /** When the spell began, ms since the epoch. */
+  /** When the epoch began, ms since the epoch. */
   readonly since?: number
 }
 
@@ -61,9 +61,9 @@ export const readRosters = (entries: readonly Entry<Json>[]): Map<NodeId, Roster
 
 /**
  * All that decides which keys the hash gives to each ready node. Usually, the order of two instances for a key depends only on these
- * two. Under a lever `shift` it depends on all instances, so a change of one changes the terms of all.
+ * two. Under a lever `shift` it depends on all instances, so a change of one changes the placements of all.
  */
-export function termsOf({ ready, byNode }: KeyMap): Map<NodeId, string> {
+export function placementsOf({ ready, byNode }: KeyMap): Map<NodeId, string> {
   const describe = (entries: Iterable<ServiceEntry>): string =>
     [...entries]
       .map((entry) => {
@@ -76,5 +76,6 @@ export function termsOf({ ready, byNode }: KeyMap): Map<NodeId, string> {
   return new Map([...byNode].map(([node, entries]) => [node, `${describe(entries)} ${ofAll}`]))
 }
 
-/** A short name for one spell of a node. The spell of a node without a roster is 0. */
-export const stampOf = (terms: string, spell = 0): string => hashText(`${spell} ${terms}`, 0).toString(36)
+/** A short name for one epoch of a node. The epoch of a node without a roster is 0. */
+export const stampOf = (placement: string, epoch = 0): string =>
+  hashText(`${epoch} ${placement}`, 0).toString(36)

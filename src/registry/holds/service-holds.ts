@@ -13,9 +13,9 @@ import { Moves } from './moves.ts'
 import { OwnHold, type HoldHost } from './own-hold.ts'
 import { NONE_READY, OBSTACLES, Reasons } from './reasons.ts'
 import { Requests, type Request, type Verdict } from './requests.ts'
-import { Standing, type StandingParts } from './standing.ts'
+import { Eligibility, type EligibilityParts } from './eligibility.ts'
 
-export interface ServiceHoldsParts extends StandingParts, Pick<RegistryNode, 'afterEvents'> {
+export interface ServiceHoldsParts extends EligibilityParts, Pick<RegistryNode, 'afterEvents'> {
   readonly log: Pick<RegistryLog, 'holdWaits' | 'keysGivenUp' | 'keysAssumed'>
 }
 
@@ -33,7 +33,7 @@ export class ServiceHolds implements Participant {
   readonly #parts: ServiceHoldsParts
   readonly #onUnused: () => void
   readonly #monitor = new Monitor()
-  readonly #standing: Standing
+  readonly #eligibility: Eligibility
   readonly #reasons: Reasons
   readonly #moves: Moves
   readonly #longWaits: LongWaits
@@ -48,11 +48,11 @@ export class ServiceHolds implements Participant {
     this.#parts = parts
     this.name = name
     this.#onUnused = onUnused
-    this.#standing = new Standing(parts, name, this.#monitor, () =>
+    this.#eligibility = new Eligibility(parts, name, this.#monitor, () =>
       parts.afterEvents(() => this.review(true)),
     )
-    this.#reasons = new Reasons(parts, name, this.#standing)
-    this.#moves = new Moves(parts, this, this.#standing, (hold, { node }) =>
+    this.#reasons = new Reasons(parts, name, this.#eligibility)
+    this.#moves = new Moves(parts, this, this.#eligibility, (hold, { node }) =>
       this.#abort([hold], `it moves to ${this.#reasons.nameOf(node)}`),
     )
     this.#longWaits = new LongWaits(parts, name)
@@ -68,14 +68,14 @@ export class ServiceHolds implements Participant {
   }
 
   followKnowledge(): void {
-    if (this.#standing.followsKnowledge) this.review(true)
+    if (this.#eligibility.followsKnowledge) this.review(true)
   }
 
-  /** Call it in the event queue of the tracker. See `Standing.review`. */
+  /** Call it in the event queue of the tracker. See `Eligibility.review`. */
   review(rereads: boolean): void {
-    const standing = this.#standing
-    if (this.#phase === 'closed' || this.#parts.tracker.closed || !standing.review(rereads)) return
-    const { ownStates, obstacle, map } = standing
+    const eligibility = this.#eligibility
+    if (this.#phase === 'closed' || this.#parts.tracker.closed || !eligibility.review(rereads)) return
+    const { ownStates, obstacle, map } = eligibility
     const isOpen = ownStates.some((state) => state !== 'draining')
     this.#phase = isOpen ? 'open' : ownStates.length > 0 ? 'draining' : 'unregistered'
     const isLost = obstacle === 'minority' || obstacle === 'paused'
@@ -117,7 +117,7 @@ export class ServiceHolds implements Participant {
   close(): void {
     if (this.#phase === 'closed') return
     this.#phase = 'closed'
-    this.#standing.stop()
+    this.#eligibility.stop()
     this.#moves.stop()
     this.#longWaits.stop()
     this.requests.reviewAll()
@@ -145,8 +145,8 @@ export class ServiceHolds implements Participant {
     })
     if (this.#phase !== 'open' || tracker.closed)
       return { is: 'ended', error: () => notOwner(this.name, key, HAS_ENDED) }
-    this.#standing.noticePause()
-    const { obstacle, map, failure, agreement } = this.#standing
+    this.#eligibility.noticePause()
+    const { obstacle, map, failure, agreement } = this.#eligibility
     if (obstacle === 'paused' || obstacle === 'behind') return { is: 'pending', cause: OBSTACLES.behind }
     if (obstacle === 'partial') return elsewhere(OBSTACLES.partial, OBSTACLES.partial)
     // `Majority` logs this one.
@@ -188,12 +188,12 @@ export class ServiceHolds implements Participant {
 
   /** Whether its holder was not told to end. */
   readonly #isWorking = ({ instance, isEnding }: Claim): boolean =>
-    !isEnding && this.#standing.map.ready.has(instance)
+    !isEnding && this.#eligibility.map.ready.has(instance)
 
   readonly #host: HoldHost = {
     release: (hold) => this.#release(hold),
     check: (hold) => {
-      const loss = this.#holds.get(hold.key) === hold ? this.#standing.loss : undefined
+      const loss = this.#holds.get(hold.key) === hold ? this.#eligibility.loss : undefined
       if (loss !== undefined) this.#abort([hold], this.#reasons.ofObstacle(loss))
     },
   }
@@ -203,7 +203,7 @@ export class ServiceHolds implements Participant {
     const { key, notice } = hold
     if (this.#holds.get(key) !== hold) return
     this.#holds.delete(key)
-    if (notice !== undefined || this.#standing.map.ownerOf(key)?.node !== tracker.id) flushSoon()
+    if (notice !== undefined || this.#eligibility.map.ownerOf(key)?.node !== tracker.id) flushSoon()
     if (this.#holds.size === 0) {
       this.#idle?.resolve()
       this.#idle = undefined
@@ -232,7 +232,7 @@ export class ServiceHolds implements Participant {
     const { tracker, flushSoon } = this.#parts
     const { key, ref, notice, isMarked } = hold
     const isReady =
-      this.#standing.map.byNode.get(tracker.id)?.some((instance) => instance.ref === ref) === true
+      this.#eligibility.map.byNode.get(tracker.id)?.some((instance) => instance.ref === ref) === true
     if (notice === undefined || isMarked || !isReady || this.#phase === 'closed') return
     hold.isMarked = true
     try {

@@ -28,7 +28,7 @@ export type LifecycleState = 'open' | 'draining' | 'closing' | 'cleaning' | 'end
 /** In a shutdown, `after` begins at the latest so long after `graceMs`. It is the time for leaving the cluster, ms. */
 const LEAVE_MS = 1_500
 /** How long a call waits at least for the `after` of the others, which may in turn wait for that call, ms. */
-export const PATIENCE_MS = 10_000
+export const CLEAN_UP_MS = 10_000
 
 export interface LifecycleParts {
   readonly tracker: Tracker
@@ -58,7 +58,7 @@ export class Lifecycle {
   #isShutDown = false
   /** Each reason why calls outlast the node: the shutdown itself, and each call of `keepCalls`. */
   readonly #callHolds = new Set<{ cancel(): void }>()
-  #patienceMs = PATIENCE_MS
+  #cleanUpMs = CLEAN_UP_MS
   readonly #left: PromiseWithResolvers<void> = outsideRequests(() => Promise.withResolvers())
   readonly #ended: PromiseWithResolvers<void> = outsideRequests(() => Promise.withResolvers())
 
@@ -89,9 +89,9 @@ export class Lifecycle {
     return !this.isClosed || isSaving || (this.#state !== 'draining' && this.#callHolds.size > 0)
   }
 
-  /** The longest `graceMs` so far, and at least `PATIENCE_MS`. */
-  get patienceMs(): number {
-    return this.#patienceMs
+  /** The longest `graceMs` so far, and at least `CLEAN_UP_MS`. */
+  get cleanUpMs(): number {
+    return this.#cleanUpMs
   }
 
   /** Resolves in the state `ended`. */
@@ -101,7 +101,7 @@ export class Lifecycle {
 
   /** Runs `after` when the registry has closed, however it closes. */
   addCleanUp(after: (() => unknown) | undefined, times: DrainTimes): CleanUp | undefined {
-    this.#patienceMs = Math.max(this.#patienceMs, times.graceMs)
+    this.#cleanUpMs = Math.max(this.#cleanUpMs, times.graceMs)
     const untilReady = async (): Promise<void> => {
       await this.#closeDependents()
       // `close` leaves the servers as they are, so requests may still be open.
@@ -134,10 +134,10 @@ export class Lifecycle {
     await this.cleanUps.until('begun')
     const late: PromiseWithResolvers<void> = Promise.withResolvers()
     const giveUp = (): void => {
-      log.cleanUpIsLate(this.#patienceMs)
+      log.cleanUpIsLate(this.#cleanUpMs)
       late.resolve()
     }
-    const timer = this.cleanUps.areFinished ? undefined : setDeadline(clock, giveUp, this.#patienceMs)
+    const timer = this.cleanUps.areFinished ? undefined : setDeadline(clock, giveUp, this.#cleanUpMs)
     await Promise.race([late.promise, this.ended.then(() => this.cleanUps.until('finished'))])
     timer?.cancel()
   }

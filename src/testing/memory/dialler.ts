@@ -38,7 +38,7 @@ export class Dialler {
    * Dials all addresses of a target at the same time. `connected` or `met` if one of them succeeds, `unknown` if
    * one of them has no answer.
    */
-  dial(addresses: readonly string[], expected: NodeId | undefined, patience = 1): Promise<DialOutcome> {
+  dial(addresses: readonly string[], expected: NodeId | undefined, timeoutFactor = 1): Promise<DialOutcome> {
     let left = addresses.length
     let worst: FailedDial = 'refused'
     return new Promise((resolve) => {
@@ -57,7 +57,7 @@ export class Dialler {
         const dial = this.#network.dial({
           ...pending,
           from: this.#from,
-          patience: () => dialStretch(patience, this.#load()),
+          timeoutFactor: () => dialStretch(timeoutFactor, this.#load()),
           done,
         })
         this.#pending.set(pending, () => {

@@ -52,7 +52,7 @@ export interface Dial {
   /** The node id that must answer. Undefined: any. */
   readonly expected: NodeId | undefined
   /** Multiplies `dialTimeoutMs`. Default: 1. */
-  readonly patience?: () => number
+  readonly timeoutFactor?: () => number
   /** @param acceptedAt - when the dial reached a host at which a process listens */
   readonly done: (outcome: DialOutcome, acceptedAt?: number) => void
 }
@@ -149,7 +149,10 @@ export class MemoryNetwork {
       timeout.cancel()
       dial.done(outcome, acceptedAt)
     }
-    const timeout = from.clock.setTimer(() => finish('unknown'), dialTimeoutMs * (dial.patience?.() ?? 1))
+    const timeout = from.clock.setTimer(
+      () => finish('unknown'),
+      dialTimeoutMs * (dial.timeoutFactor?.() ?? 1),
+    )
     const send = (): void => {
       if (isOver) return
       if (this.#pass(from.address, dial.address, () => this.#arrived(dial, callbacks))) return

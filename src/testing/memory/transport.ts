@@ -14,7 +14,7 @@ import type {
   TransportEvents,
 } from '../../tracker/ports.ts'
 import { DialScheduler } from '../../transports/shared/dial-scheduler.ts'
-import { DIAL_DEFAULTS, seedPatience } from '../../transports/shared/settings.ts'
+import { DIAL_DEFAULTS, seedTimeoutFactor } from '../../transports/shared/settings.ts'
 import { newTarget, type Attempt, type Target } from '../../transports/shared/target.ts'
 import { copyOf } from './channel.ts'
 import type { ConnectionEnd, Process, Gossip } from './connection.ts'
@@ -445,7 +445,7 @@ export class MemoryTransport implements Transport {
     const isPatient = this.#network.settings.realistic && this.#peers.size === 0
     const outcome = await (kind === 'peer'
       ? this.#redial(where)
-      : this.#dialler.dial([where], undefined, isPatient ? seedPatience(target.failures) : 1))
+      : this.#dialler.dial([where], undefined, isPatient ? seedTimeoutFactor(target.failures) : 1))
     if (isConnected()) return { outcome: 'settled' }
     if (outcome === 'met' || outcome === 'connected') return { outcome: 'later' }
     const isSlow = outcome === 'unknown' && this.#dialler.wasAccepted(this.#known.get(where) ?? [])

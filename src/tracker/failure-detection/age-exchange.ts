@@ -124,11 +124,14 @@ export class AgeExchange {
   /** For the ping or pong that goes to the peer now. */
   write(peer: NodeId): Ages {
     const now = this.#options.clock.now()
-    const stamps = this.#clocks.stampsFor(peer, now)
+    const timestamps = this.#clocks.timestampsFor(peer, now)
     this.#untold.delete(peer)
     const isReader = this.#readers.has(peer)
     if (isReader) this.#readers.set(peer, now)
-    return Object.assign(stamps, encodeRows(isReader ? this.#rows(this.#clocks.trustedSince(peer), now) : []))
+    return Object.assign(
+      timestamps,
+      encodeRows(isReader ? this.#rows(this.#clocks.trustedSince(peer), now) : []),
+    )
   }
 
   read(peer: NodeId, ages: Ages): void {

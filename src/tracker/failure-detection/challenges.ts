@@ -22,7 +22,7 @@ const COLLECT_MS_PER_NODE = 2
 /** Answers that a node sends in a row. Further ones are an eighth of `downPeriodMs` apart. */
 const ANSWERS_AT_ONCE = 3
 /** Load lengthens the wait for an answer by at most so many eighths of `downPeriodMs`. */
-const MAX_PATIENCE = 4
+const MAX_EXTRA_STEPS = 4
 
 export interface ChallengePorts {
   readonly load: Load
@@ -63,8 +63,10 @@ export class Challenges {
    * How much longer than a probe the question to a returning node may take, ms. That node is busy with its handshakes. In a large
    * cluster, all observers would give up together, and each would flood the cluster with a challenge.
    */
-  get patienceMs(): number {
-    const steps = isLarge(this.#membership.counts) ? Math.min(MAX_PATIENCE, 1 + this.#ports.load.stretch) : 0
+  get extraWaitMs(): number {
+    const steps = isLarge(this.#membership.counts)
+      ? Math.min(MAX_EXTRA_STEPS, 1 + this.#ports.load.stretch)
+      : 0
     return steps * OF_DOWN_PERIOD.step * this.#options.downPeriodMs
   }
 
@@ -145,7 +147,7 @@ export class Challenges {
 
   get #isRequestOpen(): boolean {
     const timeoutMs = this.#options.probeTimeoutMs * this.#ports.load.stretch
-    return this.#now < this.#requestedAt + timeoutMs + this.patienceMs
+    return this.#now < this.#requestedAt + timeoutMs + this.extraWaitMs
   }
 
   #challengeAll(): void {

@@ -9,10 +9,10 @@ export const DRIFT = 0.01
 const SHORT_STOP = 1 / 32
 const REMEMBERED_PEERS = 1_024
 
-type Stamps = Omit<Ages, 'rows' | 'unitMs'>
+type Timestamps = Omit<Ages, 'rows' | 'unitMs'>
 
 /** The clock of a peer showed `clockMs` at some moment between `sentAt` and `readAt` on the clock of this node. */
-interface Reading extends Pick<Stamps, 'epoch' | 'clockMs'> {
+interface Reading extends Pick<Timestamps, 'epoch' | 'clockMs'> {
   readonly sentAt: number
   readonly readAt: number
   /** The last leap of the wall clock before this node could compare its clock with that of the peer. */
@@ -57,7 +57,7 @@ export class LinkClocks {
     return Math.max(this.#epochAt, this.#readings.get(peer)?.leapAt ?? this.#leapAt)
   }
 
-  stampsFor(peer: NodeId, now: number): Stamps {
+  timestampsFor(peer: NodeId, now: number): Timestamps {
     this.#checkWallClock(now)
     const { epoch = 0, clockMs = 0, readAt = now } = this.#readings.get(peer) ?? {}
     const receiverClockMs = clockMs + (1 - DRIFT) * (now - readAt)
@@ -65,13 +65,13 @@ export class LinkClocks {
   }
 
   /** Returns the earliest time at which the message may have been sent, which is -Infinity if its sender could not tell. */
-  read(peer: NodeId, { epoch, clockMs, receiverEpoch, receiverClockMs }: Stamps, now: number): number {
+  read(peer: NodeId, { epoch, clockMs, receiverEpoch, receiverClockMs }: Timestamps, now: number): number {
     this.#checkWallClock(now)
     const last = this.#readings.get(peer)
-    const claimedAt = receiverEpoch === this.#epoch ? receiverClockMs : -Infinity
+    const toldAt = receiverEpoch === this.#epoch ? receiverClockMs : -Infinity
     const isComparable = last?.epoch === epoch && last.sentAt >= this.#epochAt
     const expectedAt = isComparable ? last.sentAt + (1 - DRIFT) * (clockMs - last.clockMs) : -Infinity
-    const earliestAt = Math.max(claimedAt, expectedAt)
+    const earliestAt = Math.max(toldAt, expectedAt)
     const hasStopped = earliestAt > now + SHORT_STOP * this.#options.downPeriodMs
     const sentAt = hasStopped ? -Infinity : Math.min(now, earliestAt)
     const { downPeriodMs } = this.#options

@@ -15,7 +15,7 @@ const MAX_CONFLICTS = 4
 
 /**
  * Finds nodes with the same name or the same place, as after a restart with a new id. A place is the set of all
- * addresses of a node. Anybody can claim a place, so only a dial shows who is there.
+ * addresses of a node. Anybody can announce a place, so only a dial shows who is there.
  */
 export class Conflicts {
   readonly #transport: Transport

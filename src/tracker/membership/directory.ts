@@ -101,7 +101,7 @@ export class Directory {
   }
 
   /** The node is up at its place now. */
-  claimPlace(node: NodeId): void {
+  announcePlace(node: NodeId): void {
     const { addresses } = this.factsOf(node)
     if (addresses.length > 0) this.#places.set(placeOf(addresses), node)
   }

@@ -53,7 +53,7 @@ interface Known {
   readonly acquaintances: Pick<Acquaintances, 'hasMet'>
 }
 
-/** Carries out `holdingsOf`. It is the only way of other owners' entries into the replica. It never changes a member (M1). */
+/** Carries out `holdingsOf`. It is the only way of other owners' entries into the replica. It never changes a member (C1). */
 export class Holdings {
   readonly #options: ResolvedTrackerOptions
   readonly #known: Known
@@ -239,7 +239,7 @@ export class Holdings {
     return this.#known.verified.apply(node, { ...update, frame: { ...frame, writes }, leaves: undefined })
   }
 
-  /** Drops the owner's entries of the application, and says so (M5). Idempotent. */
+  /** Drops the owner's entries of the application, and says so (C5). Idempotent. */
   #leaveOut(node: NodeId, why?: string): void {
     if (this.isPartial(node)) return
     const { verified, replica, budget } = this.#known

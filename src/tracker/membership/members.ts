@@ -29,7 +29,7 @@ export interface MembersPorts {
   readonly behind: (owner: NodeId, via: NodeId) => void
   readonly hints: Surroundings['hints'] & Pick<Hints, 'send'>
   readonly prober: Pick<Prober, 'check' | 'pingIndirectly' | 'pingThrough'>
-  readonly challenges: Pick<Challenges, 'send' | 'patienceMs'>
+  readonly challenges: Pick<Challenges, 'send' | 'extraWaitMs'>
   readonly requests: Pick<BeatRequests, 'isOpen' | 'send'>
   readonly ages: Surroundings['ages']
   readonly runTime: Surroundings['runTime']
@@ -138,10 +138,10 @@ export class Members {
   }
 
   /** The owner announced new addresses while it is up. */
-  claimPlace(owner: NodeId): void {
+  announcePlace(owner: NodeId): void {
     for (const node of this.#conflicts.of(owner))
-      if (this.#conflicts.haveOnePlace(node, owner)) this.weigh(node, { is: 'addressClaimed' })
-    this.#known.directory.claimPlace(owner)
+      if (this.#conflicts.haveOnePlace(node, owner)) this.weigh(node, { is: 'addressAnnounced' })
+    this.#known.directory.announcePlace(owner)
   }
 
   /** @param now - when the tick began */

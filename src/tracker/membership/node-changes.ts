@@ -12,7 +12,7 @@ export function showChange(known: KnownNodes, report: Report, was: Member, chang
   const ended = (reason: DownReason): NodeInfo => directory.info(become(was, { is: 'gone', reason }))
   switch (change.event) {
     case 'up': {
-      directory.claimPlace(node)
+      directory.announcePlace(node)
       const joins = replica.show(node)
       report('node_up', { node: present() })
       reportDiff(report, node, { joins })

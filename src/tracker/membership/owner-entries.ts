@@ -235,7 +235,7 @@ export class OwnerEntries {
     this.#ports.described(owner)
     const syncMs = Math.min(MAX_SYNC_WAIT_MS, this.#known.budget.used / SYNC_BYTES_PER_MS)
     this.#options.transport.learn(owner, facts.addresses, via, syncMs)
-    if (this.#known.replica.isVisible(owner)) this.#members.claimPlace(owner)
+    if (this.#known.replica.isVisible(owner)) this.#members.announcePlace(owner)
   }
 
   #reject(from: NodeId, code: RollcallErrorCode, message: string): void {

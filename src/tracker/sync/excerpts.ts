@@ -26,7 +26,7 @@ interface Parts {
 
 /**
  * Asks owners by gossip for their services and entries of the library, and answers such requests. Gossip is signed by its
- * author, so it also passes nodes whose partial copies prove nothing (M1, J7).
+ * author, so it also passes nodes whose partial copies prove nothing (C1, J7).
  */
 export class Excerpts {
   readonly #options: ResolvedTrackerOptions

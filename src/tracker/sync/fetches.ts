@@ -31,7 +31,7 @@ export class Fetch {
   /** The owners that it waits for, with the heads that its peer offered. */
   readonly owners = new Map<NodeId, Head>()
   /** Later syncs for the same owners, with the bytes of both at the last comparison. */
-  readonly #rivals = new Map<Fetch, { readonly own: number; readonly theirs: number }>()
+  readonly #duplicates = new Map<Fetch, { readonly own: number; readonly theirs: number }>()
   /** A peer that offered later writes of one of the owners meanwhile. */
   successor: NodeId | undefined
 
@@ -41,33 +41,37 @@ export class Fetch {
     this.channel = channel
     channel.onReceived = () => {
       received?.()
-      this.#judgeRivals()
+      this.#judgeDuplicates()
     }
   }
 
-  addRival(rival: Fetch): void {
-    this.#rivals.set(rival, { own: this.channel.receivedBytes, theirs: rival.channel.receivedBytes })
+  addDuplicate(duplicate: Fetch): void {
+    this.#duplicates.set(duplicate, {
+      own: this.channel.receivedBytes,
+      theirs: duplicate.channel.receivedBytes,
+    })
   }
 
-  /** Aborts the rivals that are behind, and not clearly faster. */
-  #judgeRivals(): void {
+  /** Aborts the duplicates that are behind, and not clearly faster. */
+  #judgeDuplicates(): void {
     const own = this.channel.receivedBytes
-    for (const [rival, before] of this.#rivals) {
+    for (const [duplicate, before] of this.#duplicates) {
       if (this.isWasteful || own - before.own < LAP_BYTES) continue
-      const theirs = rival.channel.receivedBytes
-      if (![...rival.owners.keys()].some((owner) => this.owners.has(owner))) this.#rivals.delete(rival)
+      const theirs = duplicate.channel.receivedBytes
+      if (![...duplicate.owners.keys()].some((owner) => this.owners.has(owner)))
+        this.#duplicates.delete(duplicate)
       else if (theirs >= own || theirs - before.theirs >= MIN_SPEED_UP * (own - before.own))
-        this.addRival(rival)
+        this.addDuplicate(duplicate)
       else {
-        rival.isNeedless = true
-        rival.channel.abort(new Error('another peer sends the same entries'))
+        duplicate.isNeedless = true
+        duplicate.channel.abort(new Error('another peer sends the same entries'))
       }
     }
   }
 }
 
 /** The syncs that fetch one owner. */
-interface Claim {
+interface Assignment {
   readonly fetches: Set<Fetch>
   tries: number
   triedAt: number
@@ -78,7 +82,7 @@ export class Fetches {
   readonly #options: ResolvedTrackerOptions
   readonly #missingSince: (owner: NodeId) => number | undefined
   readonly #load: Load
-  readonly #claims = new Map<NodeId, Claim>()
+  readonly #assignments = new Map<NodeId, Assignment>()
   /** When a sync with each peer last ended without a frame that the peer had offered. */
   readonly #failedAt: BoundedMap<NodeId, number>
 
@@ -98,21 +102,21 @@ export class Fetches {
   }
 
   get isEmpty(): boolean {
-    return this.#claims.size === 0
+    return this.#assignments.size === 0
   }
 
   isArriving(owner: NodeId): boolean {
-    return [...(this.#claims.get(owner)?.fetches ?? [])].some((fetch) => this.#isCredible(fetch, owner))
+    return [...(this.#assignments.get(owner)?.fetches ?? [])].some((fetch) => this.#isCredible(fetch, owner))
   }
 
   /** Whether a sync for the owner has received more than a few packets. One that stops, or is very slow, is aborted. */
   isDownloading(owner: NodeId): boolean {
-    const fetches = this.#claims.get(owner)?.fetches ?? []
+    const fetches = this.#assignments.get(owner)?.fetches ?? []
     return [...fetches].some(({ channel, isWasteful }) => !isWasteful && channel.receivedBytes >= LAP_BYTES)
   }
 
   /** A sync has stalled after this time without a byte: when a probe counts as late, unless its link is known to be slower. */
-  patienceMs({ channel }: Fetch): number {
+  stalledAfterMs({ channel }: Fetch): number {
     return Math.max((this.#options.probeTimeoutMs * this.#load.stretch) / 2, 2 * channel.longestPauseMs)
   }
 
@@ -122,34 +126,36 @@ export class Fetches {
    * @param heads - heads that the peer offers
    * @returns the wants without the owners that another sync brings
    */
-  claim(fetch: Fetch, wants: readonly Want[], heads: readonly OfferedHead[]): Want[] {
+  assign(fetch: Fetch, wants: readonly Want[], heads: readonly OfferedHead[]): Want[] {
     // A sync that has failed may still compare the rest of its heads.
     if (fetch.hasEnded) return []
     const offers = new Map(heads.map(({ owner, head }) => [owner, head]))
-    return wants.filter(({ owner }) => this.#claim(fetch, owner, offers.get(owner) ?? NO_HEAD))
+    return wants.filter(({ owner }) => this.#assign(fetch, owner, offers.get(owner) ?? NO_HEAD))
   }
 
-  #claim(fetch: Fetch, owner: NodeId, head: Head): boolean {
-    const claim = this.#claims.get(owner) ?? { fetches: new Set(), tries: 0, triedAt: this.#now }
-    const others = [...claim.fetches].filter(
+  #assign(fetch: Fetch, owner: NodeId, head: Head): boolean {
+    const assignment = this.#assignments.get(owner) ?? { fetches: new Set(), tries: 0, triedAt: this.#now }
+    const others = [...assignment.fetches].filter(
       (other) => other.owners.get(owner)?.incarnation === head.incarnation && this.#isCredible(other, owner),
     )
-    const moving = others.find((other) => this.#now - other.channel.lastProgressAt < this.patienceMs(other))
+    const moving = others.find(
+      (other) => this.#now - other.channel.lastProgressAt < this.stalledAfterMs(other),
+    )
     if (moving !== undefined) {
       if (
         moving.peer === fetch.peer ||
-        this.#now - claim.triedAt <= backoff(OVERDUE_AFTER_MS, Infinity, claim.tries)
+        this.#now - assignment.triedAt <= backoff(OVERDUE_AFTER_MS, Infinity, assignment.tries)
       ) {
         if (head.version > (moving.owners.get(owner)?.version ?? 0)) moving.successor = fetch.peer
         return false
       }
-      claim.tries++
+      assignment.tries++
     }
-    for (const other of others) other.addRival(fetch)
-    claim.triedAt = this.#now
-    claim.fetches.add(fetch)
+    for (const other of others) other.addDuplicate(fetch)
+    assignment.triedAt = this.#now
+    assignment.fetches.add(fetch)
     fetch.owners.set(owner, head)
-    this.#claims.set(owner, claim)
+    this.#assignments.set(owner, assignment)
     return true
   }
 
@@ -162,17 +168,17 @@ export class Fetches {
 
   /** The frame of the owner has arrived. */
   delete(owner: NodeId): void {
-    for (const fetch of this.#claims.get(owner)?.fetches ?? []) fetch.owners.delete(owner)
-    this.#claims.delete(owner)
+    for (const fetch of this.#assignments.get(owner)?.fetches ?? []) fetch.owners.delete(owner)
+    this.#assignments.delete(owner)
   }
 
   /** The sync has ended. Idempotent. */
   release(fetch: Fetch): void {
     if (fetch.owners.size > 0 && !fetch.isNeedless) this.#failedAt.set(fetch.peer, this.#now)
     for (const owner of fetch.owners.keys()) {
-      const fetches = this.#claims.get(owner)?.fetches
+      const fetches = this.#assignments.get(owner)?.fetches
       fetches?.delete(fetch)
-      if (fetches?.size === 0) this.#claims.delete(owner)
+      if (fetches?.size === 0) this.#assignments.delete(owner)
     }
     fetch.owners.clear()
     fetch.hasEnded = true

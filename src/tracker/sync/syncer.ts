@@ -303,8 +303,8 @@ export class Syncer {
         const { wants, later } = reconciler.compareHeads(peer, heads)
         if (this.#membership.size > known) this.#loop.heardNews()
         for (const { owner, referral } of heads) if (referral !== undefined) this.#gaps.refer(owner, peer)
-        const claimed = this.#fetches.claim(fetch, wants, heads)
-        if (claimed.length > 0) this.#hedge(fetch, this.#fetches.patienceMs(fetch))
+        const assigned = this.#fetches.assign(fetch, wants, heads)
+        if (assigned.length > 0) this.#hedge(fetch, this.#fetches.stalledAfterMs(fetch))
         uncompared -= heads.length
         if (uncompared === 0) {
           reconciler.headsArrived(peer, offered)
@@ -314,7 +314,7 @@ export class Syncer {
           this.#load.knowsCluster = true
           this.#joined()
         }
-        return { wants: claimed, later }
+        return { wants: assigned, later }
       },
       receiveLater: (later) => reconciler.receiveLater(later),
       frameFor: (want) => reconciler.frameFor(want),

@@ -4,8 +4,8 @@
  */
 export type EntryKind = 'application' | 'service' | 'library'
 
-/** The topics in which listeners of presence claim an event. */
-export const CLAIM_TOPICS = {
+/** The topics in which listeners of presence stand for an event. */
+export const CANDIDACY_TOPICS = {
   online: 'rollcall/presence/online',
   offline: 'rollcall/presence/offline',
   status: 'rollcall/presence/status',
@@ -18,10 +18,10 @@ const LIBRARY_TOPICS: readonly string[] = [
   '$lever',
   '$lever-challenge',
   '$lever-answer',
-  ...Object.values(CLAIM_TOPICS),
+  ...Object.values(CANDIDACY_TOPICS),
   ...Object.values(NOTE_TOPICS),
 ]
-/** Far more than the library writes: 64 levers, a challenge for each administrator, and a few claims for each presence. */
+/** Far more than the library writes: 64 levers, a challenge for each administrator, and a few candidacies for each presence. */
 const LEAST_LIBRARY_ENTRIES = 1_000
 
 export function kindOf(topic: string): EntryKind {

@@ -35,7 +35,7 @@ export function usageOf(writes: readonly Write<Json>[]): Usage {
   return usage
 }
 
-/** Entries that an excerpt leaves out count with the least size of an entry, so the result is never too high (M3). */
+/** Entries that an excerpt leaves out count with the least size of an entry, so the result is never too high (C3). */
 export function usageOfExcerpt({ writes, leftOut }: ExcerptWrites): Usage {
   const usage = usageOf(writes)
   usage.counts.application += leftOut
@@ -46,7 +46,7 @@ export function usageOfExcerpt({ writes, leftOut }: ExcerptWrites): Usage {
 
 /**
  * The usage after a delta. The size of an entry that was left out is unknown, so it ends as the largest one. Then the result
- * is never too high, and cannot keep out entries that would fit (M3).
+ * is never too high, and cannot keep out entries that would fit (C3).
  *
  * @param leftOutUpTo - a ref up to this one is left out, unless it is held
  */

@@ -18,7 +18,7 @@ import { gossipService } from './stack/gossip-service.ts'
 import { withListeners } from './stack/internals/listeners.ts'
 import type { PeerIdLike } from './stack/libp2p-node.ts'
 import type { ResolvedMesh, ResolvedNode } from './options.ts'
-import { MAX_PATIENCE } from '../shared/settings.ts'
+import { MAX_TIMEOUT_FACTOR } from '../shared/settings.ts'
 import { provideChannelUnref } from './stack/polyfill.ts'
 import { SecretProtector } from './stack/pre-shared-key.ts'
 import type { CheckedStack } from './stack/stack-check.ts'
@@ -79,7 +79,7 @@ export async function defaultNodeSettings(
     isRefused(peer.toString()) || !connectionSecrets.admit(connection, peer.toString())
   // libp2p's 10 s to open a stream must not overrule the options for a slower network.
   const negotiationMs = Math.max(10_000, Math.ceil(mesh.memberGraceMs))
-  const longestDialMs = Math.ceil(MAX_PATIENCE * mesh.dialTimeoutMs)
+  const longestDialMs = Math.ceil(MAX_TIMEOUT_FACTOR * mesh.dialTimeoutMs)
   const nonceMs = Math.min(MAX_NONCE_MS, mesh.dialTimeoutMs / 2)
   const tcp = gate.transport({
     firstBytesMs: () => (access.secrets.length > 0 ? nonceMs : longestDialMs),

@@ -77,7 +77,7 @@ export class DialScheduler implements Links {
   readonly #rules: DialRules
   readonly #peers = new Map<NodeId, OwnTarget>()
   /** Seeds, saved peers, and lost peers. After a network split, only the lost ones may lead to the other side. */
-  readonly #standing = new Set<OwnTarget>()
+  readonly #alwaysDialled = new Set<OwnTarget>()
   readonly #purged: PurgedDials
   readonly #waiting = new WaitingPeers()
   /** Crowded seeds, by the node that answered there. They are not chosen as peers. */
@@ -113,13 +113,13 @@ export class DialScheduler implements Links {
 
   /** Dials a seed or a saved peer until it is removed. */
   add(target: OwnTarget): void {
-    this.#standing.add(target)
+    this.#alwaysDialled.add(target)
     target.nextAt = this.#now + (this.#canWait(target) ? this.#backoffMs(Infinity) : this.#yieldMs(target))
     this.#schedule()
   }
 
   remove(target: OwnTarget): void {
-    this.#standing.delete(target)
+    this.#alwaysDialled.delete(target)
     this.#chosen.delete(target)
     this.#waiting.delete(target)
   }
@@ -197,7 +197,7 @@ export class DialScheduler implements Links {
       target.failures = 0
       this.#waiting.delete(target)
       // Otherwise nobody would dial it after the next split.
-      if (target.kind === 'peer' && this.#standing.delete(target)) this.#chosen.add(target)
+      if (target.kind === 'peer' && this.#alwaysDialled.delete(target)) this.#chosen.add(target)
     }
     for (const target of isFirst ? this.#targets() : []) {
       if (this.#canWait(target)) target.nextAt = this.#now + this.#backoffMs(Infinity)
@@ -288,7 +288,7 @@ export class DialScheduler implements Links {
 
   /** Targets whose last dials failed, and those that `hasNotAnswered`. */
   dials(hasNotAnswered: (target: Target) => boolean): readonly DialState[] {
-    return [...new Set([...this.#standing, ...this.#wantedPeers()])]
+    return [...new Set([...this.#alwaysDialled, ...this.#wantedPeers()])]
       .filter((target) => target.isOwn !== true && (target.failures > 0 || hasNotAnswered(target)))
       .map(({ where, failures, nextAt, lastFailure, isSlow }) => ({
         where,
@@ -302,12 +302,12 @@ export class DialScheduler implements Links {
   /** The peers that are dialled, or wait for their turn among the failing ones. No dial would ever end the failures of the others. */
   #wantedPeers(): OwnTarget[] {
     return [...this.#peers.values()].filter(
-      (peer) => this.#chosen.has(peer) || this.#standing.has(peer) || this.#isFailing(peer),
+      (peer) => this.#chosen.has(peer) || this.#alwaysDialled.has(peer) || this.#isFailing(peer),
     )
   }
 
   #targets(): OwnTarget[] {
-    return [...this.#standing, ...this.#chosen]
+    return [...this.#alwaysDialled, ...this.#chosen]
   }
 
   /** Gossip lists the other nodes, so the saved ones are only a fallback. */
@@ -382,7 +382,7 @@ export class DialScheduler implements Links {
       extra > MAX_UNPROVEN_FAILURES ? Infinity : this.#now + backoff(waitMs, Infinity, Math.max(0, extra))
     if (!isPeer || !this.#isFailing(target)) return
     if (isUnproven) this.#waiting.add(target)
-    else this.#standing.add(target)
+    else this.#alwaysDialled.add(target)
     if (this.#chosen.has(target) && target.failures <= MAX_CHOOSING_FAILURES) this.#chooseSoon()
   }
 
@@ -455,7 +455,7 @@ export class DialScheduler implements Links {
     else if (outcome === 'again') target.nextAt = this.#now + this.#backoffMs(Infinity)
     else if (outcome !== 'settled') this.#failed(target)
     // Saved peers share one budget. They wait together, so that each has its turn.
-    for (const other of outcome === 'later' && target.kind === 'saved' ? this.#standing : [])
+    for (const other of outcome === 'later' && target.kind === 'saved' ? this.#alwaysDialled : [])
       if (other.kind === 'saved') other.nextAt = Math.max(other.nextAt, target.nextAt)
     this.#schedule()
     if (target.kind !== 'peer' && !this.#isStopped) this.#rules.seedsChanged()

@@ -18,18 +18,18 @@ export const DIAL_DEFAULTS = {
 export const FIRST_BACKOFF_MS = 500
 
 /** No dial takes more than this many times `dialTimeoutMs`. */
-export const MAX_PATIENCE = 4
+export const MAX_TIMEOUT_FACTOR = 4
 
 /**
  * A seed that could not be reached may only be busy: when a whole cluster starts, all its nodes dial the same seed. So each
  * further dial may take twice as long. With a fixed limit, the seed would spend its time on connections that are given up just
  * before they are ready.
  */
-export const seedPatience = (failures: number): number => backoff(1, MAX_PATIENCE, failures)
+export const seedTimeoutFactor = (failures: number): number => backoff(1, MAX_TIMEOUT_FACTOR, failures)
 
 /** The factor for the time-out of a dial: the larger of what its failures and the load of this node ask for. */
-export const dialStretch = (patience: number, { stretch }: Load): number =>
-  Math.min(MAX_PATIENCE, Math.max(patience, stretch))
+export const dialStretch = (timeoutFactor: number, { stretch }: Load): number =>
+  Math.min(MAX_TIMEOUT_FACTOR, Math.max(timeoutFactor, stretch))
 
 /**
  * How many neighbours forward gossip to a node, by the size of the cluster. Each copy costs as much CPU as the message

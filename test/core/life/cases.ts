@@ -29,7 +29,7 @@ export const AROUND: Surroundings = {
   hints: { answerMs: 700, areAsksFrequent: false, lastAt: () => -Infinity },
   requests: { isOpen: false },
   load: { stretch: 1 },
-  challenges: { patienceMs: 0 },
+  challenges: { extraWaitMs: 0 },
   runTime: (at) => at,
 }
 export const CONNECTED = { isNeighbour: () => true }

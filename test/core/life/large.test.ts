@@ -164,7 +164,7 @@ test('the question to a returning node stays open for longer', () => {
   const { doubt } = tell(
     heard(DOWN, NOW),
     { is: 'delivered', via: 'c' },
-    { ...LARGE, challenges: { patienceMs: 3_000 } },
+    { ...LARGE, challenges: { extraWaitMs: 3_000 } },
   )
   expect(doubt.questions?.openUntil).toBe(NOW + AROUND.hints.answerMs + 3_000)
 })

@@ -41,7 +41,7 @@ const LOSSES: Evidence[] = [
   { is: 'markedDead' },
   { is: 'atOurAddress' },
   { is: 'addressTaken' },
-  { is: 'addressClaimed' },
+  { is: 'addressAnnounced' },
 ]
 
 /** Members that get random evidence. Their effects have any result, in any order and after any time. */
@@ -164,6 +164,6 @@ test('isolation counts the nodes that may still live, however many crashed or va
 
 test('claims about the place of a node dial it once in 5 s', () => {
   const { table } = new Run(1)
-  const effects = [0, 4_999, 5_000].map((now) => table.tell('b', { is: 'addressClaimed' }, now)?.effects)
+  const effects = [0, 4_999, 5_000].map((now) => table.tell('b', { is: 'addressAnnounced' }, now)?.effects)
   expect(effects).toMatchObject([[{ do: 'dial' }], [], [{ do: 'dial' }]])
 })

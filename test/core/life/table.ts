@@ -26,7 +26,7 @@ export class Table extends Membership {
       hints: { answerMs: 1, areAsksFrequent: false, lastAt: () => -Infinity },
       requests: { isOpen: false },
       load: { stretch: 1 },
-      challenges: { patienceMs: 0 },
+      challenges: { extraWaitMs: 0 },
       runTime: (at) => at - Math.max(0, Math.min(at, this.pause.to) - this.pause.from),
     }
   }

@@ -229,9 +229,9 @@ describe('a dial', () => {
 })
 
 test('a claim of its place marks a node as displaced', () => {
-  for (const is of ['addressTaken', 'addressClaimed'] as const)
+  for (const is of ['addressTaken', 'addressAnnounced'] as const)
     expect(tell(UP, { is }).doubt.addressTakenAt).toBe(NOW)
-  expect(tell(UP, { is: 'addressClaimed' }).effects).toMatchObject([{ purpose: 'conflict' }])
+  expect(tell(UP, { is: 'addressAnnounced' }).effects).toMatchObject([{ purpose: 'conflict' }])
 })
 
 test('if many nodes may be back, one request for beats replaces the dials', () => {

@@ -142,7 +142,7 @@ describe('a repeated cycle', () => {
         const places = Array.from({ length: count }, () => turns.next())
         expect(places).toEqual(simpleTurns(weights, gains, count))
         const total = weights.reduce((sum, each) => sum + each, 0)
-        expect([...turns.standings()]).toEqual(gains.map((gain) => gain / total))
+        expect([...turns.credits()]).toEqual(gains.map((gain) => gain / total))
       }),
     )
   })

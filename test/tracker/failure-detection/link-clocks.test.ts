@@ -10,11 +10,11 @@ function pair() {
       now,
       () => node.epochs++,
     )
-    const send = () => clocks.stampsFor('peer', node.now)
+    const send = () => clocks.timestampsFor('peer', node.now)
     return Object.assign(node, {
       clocks,
       send,
-      read: (stamps: ReturnType<typeof send>) => clocks.read('peer', stamps, node.now),
+      read: (timestamps: ReturnType<typeof send>) => clocks.read('peer', timestamps, node.now),
     })
   })
   const pass = (ms: number, nodes = [a, b]) =>
@@ -59,7 +59,7 @@ test.each([0, 1_842_093_029_001_769])('the epochs of incarnation %i fit into a p
   const options = { clock: { wallNow: () => (wall += 60_000) }, downPeriodMs: 32_000 }
   const clocks = new LinkClocks(options, incarnation, () => undefined)
   for (const now of [0, 1])
-    expect(clocks.stampsFor('peer', now).epoch).toSatisfy((epoch) => epoch > 0 && epoch < 2 ** 32)
+    expect(clocks.timestampsFor('peer', now).epoch).toSatisfy((epoch) => epoch > 0 && epoch < 2 ** 32)
 })
 
 test('a short stop dates no message in the future', () => {

@@ -27,7 +27,7 @@ function setUp() {
       new TimedChannel(channel as Channel, clock, 5_000, signal, new TrafficCounter()),
     )
     const head = { owner: 'o', head: { incarnation: 1, version } } as OfferedHead
-    const wants = fetches.claim(fetch, [{ owner: 'o', incarnation: 0, version: 0 }], [head])
+    const wants = fetches.assign(fetch, [{ owner: 'o', incarnation: 0, version: 0 }], [head])
     return Object.assign(link, { fetch, isAsked: wants.length > 0 })
   }
   return { clock, fetches, offer }

@@ -81,7 +81,7 @@ describe.each([
     }))
 })
 
-test('M1: an owner whose entries take too much memory is not suspected, and its services go on', () =>
+test('C1: an owner whose entries take too much memory is not suspected, and its services go on', () =>
   simulate({ seed: 1, record: ['node_suspected', 'rejected'] }, async (net) => {
     const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() }
     const [peer, chat] = await pair(net, { maxReplicaBytes: 1_000_000, logger }, {})
@@ -93,7 +93,7 @@ test('M1: an owner whose entries take too much memory is not suspected, and its 
     expect(peer.events().map(({ name }) => name)).toEqual(['rejected'])
   }))
 
-test('M2: entries of the library have room under the lowest limits, and take none', () =>
+test('C2: entries of the library have room under the lowest limits, and take none', () =>
   simulate({ seed: 1, record: ['rejected', 'lever_rejected'] }, async (net) => {
     const limits = { administrators: ['peer-1'], maxEntriesPerNode: 1, maxReplicaBytes: 4 * 340 }
     const nodes = await pair(net, limits, limits)

@@ -9,7 +9,7 @@ import type { Lever, LeverAuthor, LeverEndReason } from '../../api/levers.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'
 import { BoundedLog } from './bounded-log.ts'
 import { sizeOfChanges, sizeOfStale, STEP_BYTES, VERDICT_EVENTS } from './steps.ts'
-import type { NodeVerdict, Note, OutlierStep, Stamp, Step } from './steps.ts'
+import type { NodeVerdict, Note, OutlierStep, Header, Step } from './steps.ts'
 import type { Observer, Step as IndexStep } from '../../state/steps.ts'
 
 /** Notes have their own part of the memory. So many changes of services cannot push them out, nor the reverse. */
@@ -42,7 +42,7 @@ export class Journal implements Observer {
   readonly #steps: BoundedLog<Step>
   readonly #notes: BoundedLog<Note>
   readonly #losses: BoundedLog<Note>
-  #horizon: Pick<Stamp, 'at' | 'revision'>
+  #horizon: Pick<Header, 'at' | 'revision'>
   #order = 0
   #unfollow: () => void = () => undefined
 
@@ -58,7 +58,7 @@ export class Journal implements Observer {
   }
 
   /** The earliest state that the steps lead back to. */
-  get horizon(): Pick<Stamp, 'at' | 'revision'> {
+  get horizon(): Pick<Header, 'at' | 'revision'> {
     return this.#horizon
   }
 
@@ -95,7 +95,7 @@ export class Journal implements Observer {
     this.#steps.clear()
     this.#notes.clear()
     this.#losses.clear()
-    this.#horizon = this.#stamp(0)
+    this.#horizon = this.#header(0)
   }
 
   /** Cost: one pass over the changes. */
@@ -113,7 +113,7 @@ export class Journal implements Observer {
       node,
       nodeName,
       incarnation: this.#ports.nodeInfo(node)?.incarnation ?? 0,
-      ...this.#stamp(STEP_BYTES + 2 * JSON.stringify(lever).length),
+      ...this.#header(STEP_BYTES + 2 * JSON.stringify(lever).length),
     })
   }
 
@@ -122,8 +122,8 @@ export class Journal implements Observer {
     { probe, result: reason }: ProbeRun,
   ): void {
     const owner = { node, nodeName, incarnation: incarnationOf(instance) }
-    const stamp = this.#stamp(STEP_BYTES + service.length + instance.length)
-    this.#notes.add({ kind: 'probe_failed', service, version, instance, probe, reason, ...owner, ...stamp })
+    const header = this.#header(STEP_BYTES + service.length + instance.length)
+    this.#notes.add({ kind: 'probe_failed', service, version, instance, probe, reason, ...owner, ...header })
   }
 
   /** Adds the time to a step, and the names that may change later. */
@@ -132,7 +132,7 @@ export class Journal implements Observer {
     switch (step.kind) {
       case 'services': {
         const { kind, node, changes, by, reason, reasons } = step
-        const { order, at, now, revision, bytes } = this.#stamp(sizeOfChanges(step, maxJournalBytes))
+        const { order, at, now, revision, bytes } = this.#header(sizeOfChanges(step, maxJournalBytes))
         const nodeName = index.nodes.nameOf(node)
         // Field by field: `...` is slower, and this runs for each diff.
         return { kind, order, at, now, revision, bytes, node, nodeName, changes, by, reason, reasons }
@@ -143,19 +143,19 @@ export class Journal implements Observer {
         const node = ownerOf(instance)
         const owner = { node, nodeName: index.nodes.nameOf(node), incarnation: incarnationOf(instance) }
         const reason = step.kind === 'outlier_ended' ? this.#whyStillUnused(service, instance) : undefined
-        return { ...step, ...owner, reason, ...this.#stamp(STEP_BYTES + service.length + instance.length) }
+        return { ...step, ...owner, reason, ...this.#header(STEP_BYTES + service.length + instance.length) }
       }
       case 'degraded':
       case 'restored': {
         const { id: node, name: nodeName } = tracker
         const incarnation = this.#ports.nodeInfo(node)?.incarnation ?? 0
-        return { ...step, node, nodeName, incarnation, ...this.#stamp(STEP_BYTES) }
+        return { ...step, node, nodeName, incarnation, ...this.#header(STEP_BYTES) }
       }
       case 'stale':
-        return { ...step, ...this.#stamp(sizeOfStale(step, maxJournalBytes)) }
+        return { ...step, ...this.#header(sizeOfStale(step, maxJournalBytes)) }
       case 'suspicion':
       case 'host':
-        return { ...step, ...this.#stamp(STEP_BYTES) }
+        return { ...step, ...this.#header(STEP_BYTES) }
     }
   }
 
@@ -170,7 +170,7 @@ export class Journal implements Observer {
 
   #judged(kind: NodeVerdict['kind'], { node: info, reason }: VerdictEvent): void {
     const { id: node, name: nodeName, incarnation, silentMs } = info
-    const { order, at, now, revision, bytes } = this.#stamp(STEP_BYTES + nodeName.length)
+    const { order, at, now, revision, bytes } = this.#header(STEP_BYTES + nodeName.length)
     this.#notes.add({ kind, order, at, now, revision, bytes, node, nodeName, incarnation, reason, silentMs })
   }
 
@@ -179,11 +179,11 @@ export class Journal implements Observer {
     const { tracker, nodeInfo } = this.#ports
     const { node = tracker.id } = run
     const { name: nodeName = '', incarnation = 0 } = nodeInfo(node) ?? {}
-    const stamp = this.#stamp(2 * STEP_BYTES + nodeName.length)
-    this.#losses.add({ kind: 'loss', run, who: tracker.name, node, nodeName, incarnation, ...stamp })
+    const header = this.#header(2 * STEP_BYTES + nodeName.length)
+    this.#losses.add({ kind: 'loss', run, who: tracker.name, node, nodeName, incarnation, ...header })
   }
 
-  #stamp(bytes: number): Stamp {
+  #header(bytes: number): Header {
     const { clock, index } = this.#ports
     return { order: ++this.#order, at: clock.wallNow(), now: clock.now(), revision: index.revision, bytes }
   }

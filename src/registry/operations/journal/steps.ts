@@ -8,7 +8,7 @@ import type * as core from '../../state/steps.ts'
 import type { StaleStep } from '../../state/stale-instances.ts'
 
 /** When something happened. */
-export interface Stamp extends Sized {
+export interface Header extends Sized {
   /** Rises with each step and each verdict. It orders them also when the wall clock jumps. */
   readonly order: number
   /** Ms since the epoch. */
@@ -26,19 +26,19 @@ interface Subject {
 }
 
 /** `changes` is the list that the index has applied, not a copy. */
-export type ServicesStep = core.ServicesStep & Stamp & Pick<Subject, 'nodeName'>
-export interface OutlierStep extends core.OutlierStep, Stamp, Subject {
+export type ServicesStep = core.ServicesStep & Header & Pick<Subject, 'nodeName'>
+export interface OutlierStep extends core.OutlierStep, Header, Subject {
   /** For `outlier_ended`: why the instance does not get its calls back. */
   readonly reason: 'gone' | 'suspected' | undefined
 }
-export type DegradedStep = core.DegradedStep & Stamp & Subject
+export type DegradedStep = core.DegradedStep & Header & Subject
 
 /** A step of the index, as the journal keeps it. The present and the steps together give every past state. */
 export type Step =
   | ServicesStep
   | OutlierStep
   | DegradedStep
-  | (Extract<core.Step, { readonly kind: 'suspicion' | 'host' | 'stale' }> & Stamp)
+  | (Extract<core.Step, { readonly kind: 'suspicion' | 'host' | 'stale' }> & Header)
 
 /** The events of the tracker that judge a node. */
 export const VERDICT_EVENTS = [
@@ -52,14 +52,14 @@ export const VERDICT_EVENTS = [
 ] as const
 
 /** What the tracker decided about a node, and on which evidence. */
-export interface NodeVerdict extends Stamp, Subject {
+export interface NodeVerdict extends Header, Subject {
   readonly kind: (typeof VERDICT_EVENTS)[number]
   readonly reason: DownReason | SuspicionReason | undefined
   readonly silentMs: number
 }
 
 /** A lever came into force or ended. The subject is the node that did it. */
-export interface LeverNote extends Stamp, Subject {
+export interface LeverNote extends Header, Subject {
   readonly kind: 'lever_pulled' | 'lever_ended'
   readonly lever: Lever
   /** Why it ended. */
@@ -67,7 +67,7 @@ export interface LeverNote extends Stamp, Subject {
 }
 
 /** A probe of this process fails. The error is left out, because it may hold a password, and the HTTP API serves the journal. */
-export interface ProbeNote extends Stamp, Subject {
+export interface ProbeNote extends Header, Subject {
   readonly kind: 'probe_failed'
   readonly service: string
   readonly version: string
@@ -77,7 +77,7 @@ export interface ProbeNote extends Stamp, Subject {
 }
 
 /** Messages were lost. The run still grows for a while. */
-export interface LossNote extends Stamp, Subject {
+export interface LossNote extends Header, Subject {
   readonly kind: 'loss'
   readonly run: LossRun
   /** The name of this node. */

@@ -14,7 +14,7 @@ export interface Order {
 }
 
 /** An order in force. Times are ms on the monotonic clock of this node. */
-interface Term {
+interface InForce {
   readonly order: Order
   /** It never moves to a later time (L3). */
   endsAt: number
@@ -41,9 +41,9 @@ const MAX_ENDED = 256
 /** The orders in force on this node. It ends each one on this node's own clock. Without orders it has no timer. */
 export class OrderBook {
   readonly #ports: OrderBookPorts
-  readonly #terms = new Map<string, Term>()
+  readonly #inForce = new Map<string, InForce>()
   readonly #barred = new BoundedMap<string, true>(MAX_BARRED)
-  readonly #ended = new BoundedMap<string, Term>(MAX_ENDED)
+  readonly #ended = new BoundedMap<string, InForce>(MAX_ENDED)
   #timer: Timer | undefined
 
   constructor(ports: OrderBookPorts) {
@@ -52,19 +52,19 @@ export class OrderBook {
 
   /** Undefined unless the order is in force. */
   get(id: string): Lever | undefined {
-    const term = this.#terms.get(id)
-    return term && this.#toLever(term)
+    const held = this.#inForce.get(id)
+    return held && this.#toLever(held)
   }
 
   /** An order that has ended here, and whose time is not over. */
   endedEarly(id: string): Lever | undefined {
-    const term = this.#ended.get(id)
-    return term !== undefined && term.endsAt > this.#ports.clock.now() ? this.#toLever(term) : undefined
+    const held = this.#ended.get(id)
+    return held !== undefined && held.endsAt > this.#ports.clock.now() ? this.#toLever(held) : undefined
   }
 
   /** Oldest first, in the same order on every node. */
   list(): readonly Lever[] {
-    return Object.freeze(this.#sorted().map((term) => this.#toLever(term)))
+    return Object.freeze(this.#sorted().map((held) => this.#toLever(held)))
   }
 
   /** The orders that act now, sorted as `list`. */
@@ -74,7 +74,7 @@ export class OrderBook {
 
   /** Ids of the orders of one node. */
   idsOf(node: NodeId): string[] {
-    return [...this.#terms].flatMap(([id, { order }]) => (order.by.id === node ? [id] : []))
+    return [...this.#inForce].flatMap(([id, { order }]) => (order.by.id === node ? [id] : []))
   }
 
   /** Whether this id must never come into force again (L4). */
@@ -89,75 +89,76 @@ export class OrderBook {
   /** Puts an order in force for `leftMs`. It acts after `delayMs`. */
   add(order: Order, leftMs: number, delayMs = 0, incarnation = 0): Lever {
     const now = this.#ports.clock.now()
-    const term = { order, endsAt: now + leftMs, incarnation, actsAt: delayMs > 0 ? now + delayMs : undefined }
-    const lever = this.#toLever(term)
-    this.#terms.set(order.id, term)
+    const held = { order, endsAt: now + leftMs, incarnation, actsAt: delayMs > 0 ? now + delayMs : undefined }
+    const lever = this.#toLever(held)
+    this.#inForce.set(order.id, held)
     this.#schedule()
     this.#ports.began(lever)
     return lever
   }
 
-  /** See `Term.incarnation`. */
+  /** See `InForce.incarnation`. */
   incarnationOf(id: string): number | undefined {
-    return this.#terms.get(id)?.incarnation
+    return this.#inForce.get(id)?.incarnation
   }
 
   /** Its author has written the order again. It ends after `leftMs` at the latest. */
   renew(id: string, leftMs: number, incarnation: number): void {
-    const term = this.#terms.get(id)
-    if (term === undefined) return
-    term.incarnation = incarnation
-    term.endsAt = Math.min(term.endsAt, this.#ports.clock.now() + leftMs)
+    const held = this.#inForce.get(id)
+    if (held === undefined) return
+    held.incarnation = incarnation
+    held.endsAt = Math.min(held.endsAt, this.#ports.clock.now() + leftMs)
     this.#schedule()
   }
 
   /** Does nothing unless the order is in force. */
   end(id: string, reason: LeverEndReason, by?: LeverAuthor): void {
-    const term = this.#terms.get(id)
-    if (term === undefined) return
-    this.#terms.delete(id)
-    this.#ended.set(id, term)
+    const held = this.#inForce.get(id)
+    if (held === undefined) return
+    this.#inForce.delete(id)
+    this.#ended.set(id, held)
     // An author that only took a new incarnation, or is listed again, still holds its order.
     if (reason === 'expired' || reason === 'released') this.bar(id)
     this.#schedule()
-    this.#ports.ended(this.#toLever(term), reason, by ?? term.order.by)
+    this.#ports.ended(this.#toLever(held), reason, by ?? held.order.by)
   }
 
   /** Forgets all orders, and reports nothing. */
   clear(): void {
-    this.#terms.clear()
+    this.#inForce.clear()
     this.#schedule()
   }
 
   #schedule(): void {
     this.#timer?.cancel()
     this.#timer = undefined
-    if (this.#terms.size === 0) return
+    if (this.#inForce.size === 0) return
     const { clock } = this.#ports
     let dueAt = Infinity
-    for (const { endsAt, actsAt = Infinity } of this.#terms.values()) dueAt = Math.min(dueAt, endsAt, actsAt)
+    for (const { endsAt, actsAt = Infinity } of this.#inForce.values())
+      dueAt = Math.min(dueAt, endsAt, actsAt)
     this.#timer = clock.setTimer(() => this.#tick(), Math.max(0, dueAt - clock.now()))
   }
 
   #tick(): void {
     const now = this.#ports.clock.now()
-    for (const [id, term] of this.#terms) {
-      if (term.endsAt <= now) this.end(id, 'expired')
-      else if (term.actsAt !== undefined && term.actsAt <= now) {
-        term.actsAt = undefined
+    for (const [id, held] of this.#inForce) {
+      if (held.endsAt <= now) this.end(id, 'expired')
+      else if (held.actsAt !== undefined && held.actsAt <= now) {
+        held.actsAt = undefined
         this.#ports.delayEnded()
       }
     }
     this.#schedule()
   }
 
-  #sorted(): Term[] {
-    return [...this.#terms.values()].sort(
+  #sorted(): InForce[] {
+    return [...this.#inForce.values()].sort(
       ({ order: a }, { order: b }) => a.at - b.at || (a.id < b.id ? -1 : 1),
     )
   }
 
-  #toLever({ order: { id, spec, by, at }, endsAt }: Term): Lever {
+  #toLever({ order: { id, spec, by, at }, endsAt }: InForce): Lever {
     const { clock } = this.#ports
     const leftMs = Math.max(0, Math.round(endsAt - clock.now()))
     return Object.freeze({ id, ...spec, by, at, leftMs, until: clock.wallNow() + leftMs })

@@ -21,7 +21,7 @@ const PURPOSES: readonly ChannelPurpose[] = ['sync', 'probe', 'view', 'pubsub']
  * The channels that stay open while nothing happens, with their longest message. Their users time the answers and limit what is on
  * its way themselves.
  */
-const STANDING: Partial<Record<StreamPurpose, number>> = {
+const LONG_LIVED: Partial<Record<StreamPurpose, number>> = {
   probe: MAX_PROBE_BYTES,
   pubsub: MAX_PUBSUB_BYTES,
   socket: KEY_BYTES,
@@ -140,11 +140,11 @@ export class Channels {
     const stream = byteStreamOf(raw)
     const [peer, links] = [connection.remotePeer.toString(), this.#links()]
     const askReceipt = (signal: AbortSignal): Promise<void> => this.flush(connection, signal)
-    const mayBeIdle = purpose in STANDING
+    const mayBeIdle = purpose in LONG_LIVED
     const paced = mayBeIdle
       ? stream
       : new PacedStream(stream, askReceipt, systemClock, links?.isLinkFull(peer))
-    const maxMessageBytes = Math.max(this.#limits.maxMessageBytes, STANDING[purpose] ?? 0)
+    const maxMessageBytes = Math.max(this.#limits.maxMessageBytes, LONG_LIVED[purpose] ?? 0)
     const limits = purpose === 'pubsub' ? PUBSUB_LIMITS : { ...this.#limits, mayBeIdle, maxMessageBytes }
     return this.#keep(new FramedChannel(paced, limits, () => links?.heard(peer)))
   }

@@ -29,19 +29,19 @@ type Tally = Record<Reply, number>
 export interface SeedRule {
   passes(accepting: number, refusing: number): boolean
   /** Time for the lookups and one count, ms. Undefined: they end by their own time-outs. */
-  readonly patienceMs: number | undefined
+  readonly deadlineMs: number | undefined
 }
 
 /** The default. With the delays of its timers, a silent seed costs at most a second. */
 export const NOT_OUTVOTED: SeedRule = {
   passes: (accepting, refusing) => accepting >= refusing,
-  patienceMs: 800,
+  deadlineMs: 800,
 }
 
 /** The option `requireSeedMajority`. */
 export const MAJORITY: SeedRule = {
   passes: (accepting, refusing) => refusing === 0 || accepting > refusing,
-  patienceMs: undefined,
+  deadlineMs: undefined,
 }
 
 /** Time for the sync with a node that has accepted. It lists the others of its group, which then need no dial. */
@@ -61,11 +61,11 @@ export async function untilSeedMajority(
   rule: SeedRule = MAJORITY,
 ): Promise<void> {
   const { clock } = ports
-  const { patienceMs = Infinity } = rule
+  const { deadlineMs = Infinity } = rule
   let [wins, losses, winsNeeded] = [0, 0, 1]
   for (;;) {
-    const endsAt = clock.now() + patienceMs
-    const lookupsEndAt = clock.now() + patienceMs / 2
+    const endsAt = clock.now() + deadlineMs
+    const lookupsEndAt = clock.now() + deadlineMs / 2
     let places: readonly Place[] | undefined
     while ((places = ports.places(clock.now() >= lookupsEndAt)) === undefined)
       await sleep(clock, LOOKUP_POLL_MS, stopped)
@@ -73,7 +73,7 @@ export async function untilSeedMajority(
     const isWon = rule.passes(accepts, refuses)
     // A node that refuses may miss one question, for example because it is busy. So after a lost count, two in a row must
     // succeed. A node without a time limit also counts twice after any refusal or unclear reply.
-    if (!isWon || (patienceMs === Infinity && refuses + unclear > 0)) winsNeeded = 2
+    if (!isWon || (deadlineMs === Infinity && refuses + unclear > 0)) winsNeeded = 2
     ;[wins, losses] = isWon ? [wins + 1, 0] : [0, losses + 1]
     if (wins >= winsNeeded) return
     // A process that stops during a dial looks like one with another secret. So the first lost count is not reported.

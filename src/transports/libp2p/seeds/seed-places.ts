@@ -20,10 +20,10 @@ export interface Place {
   /** How far its port is above the first one of its range. */
   readonly offset: number
   /**
-   * The evidence that it is this node. `listening` is proof. `claimed` means that this node advertises it, or that it has
+   * The evidence that it is this node. `listening` is proof. `advertised` means that this node advertises it, or that it has
    * the id of this node: then only a dial can tell.
    */
-  readonly own: 'listening' | 'claimed' | undefined
+  readonly own: 'listening' | 'advertised' | undefined
 }
 
 /** Where the addresses of a seed lead now. */
@@ -74,7 +74,7 @@ function placesAt(
     portsOf(given).map((port): Place => {
       const [host = ''] = group
       const address = multiaddrOf({ host, port })
-      const isClaimed =
+      const isAdvertised =
         given.peer === self ||
         advertised.includes(address) ||
         advertised.includes(multiaddrOf({ host: given.host, port }))
@@ -86,7 +86,7 @@ function placesAt(
         where: isSingle ? given.text : address,
         peer,
         offset: port - given.port,
-        own: listening.includes(address) ? 'listening' : isClaimed ? 'claimed' : undefined,
+        own: listening.includes(address) ? 'listening' : isAdvertised ? 'advertised' : undefined,
       }
     }),
   )

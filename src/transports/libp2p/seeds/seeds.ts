@@ -6,7 +6,7 @@ import { backgroundClock } from '../../../base/time/system.ts'
 import { performance } from '../../../base/timers.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { SeedState } from '../../../tracker/ports.ts'
-import { dialStretch, seedPatience } from '../../shared/settings.ts'
+import { dialStretch, seedTimeoutFactor } from '../../shared/settings.ts'
 import { newTarget, type Attempt, type Target } from '../../shared/target.ts'
 import { multiaddrOf } from '../addresses.ts'
 import { failureText, type DialFailure } from '../dial-result.ts'
@@ -325,7 +325,7 @@ export class Seeds {
   }
 
   #patientMs(failures: number): number {
-    return dialStretch(seedPatience(failures), this.#node.load()) * this.#options.dialTimeoutMs
+    return dialStretch(seedTimeoutFactor(failures), this.#node.load()) * this.#options.dialTimeoutMs
   }
 
   #moveTo(seed: Seed, places: readonly Place[]): void {
@@ -449,7 +449,7 @@ export class Seeds {
       places.filter(({ address, peer: expected, own }) => {
         const peer = peers.get(address)
         if (peer === undefined || expected !== undefined) return false
-        return own === 'claimed' || !this.#book.addresses(peer).includes(address)
+        return own === 'advertised' || !this.#book.addresses(peer).includes(address)
       }),
     )
     const place = indirect[Math.floor(Math.random() * indirect.length)]

@@ -4,7 +4,7 @@ import { byteStream } from '@libp2p/utils'
 import { BoundedMap } from '../../../base/bounded-map.ts'
 import { setDeadline } from '../../../base/time/deadline.ts'
 import { systemClock } from '../../../base/time/system.ts'
-import { seedPatience } from '../../shared/settings.ts'
+import { seedTimeoutFactor } from '../../shared/settings.ts'
 import type { DialOptions } from './libp2p-node.ts'
 import { Cipher, SecretConnection, type StartCheck } from './secret-connection.ts'
 import { SECRET_FAILURES } from './secret-failures.ts'
@@ -115,7 +115,7 @@ export class SecretProtector implements ConnectionProtector {
       waiting.isOver = true
       connection.abort(new SilentPeerError())
     }
-    const timeoutMs = this.#rules.timeoutMs * seedPatience(silences)
+    const timeoutMs = this.#rules.timeoutMs * seedTimeoutFactor(silences)
     const timer = secrets.length === 0 ? undefined : setDeadline(systemClock, giveUp, timeoutMs)
     signal?.addEventListener('abort', giveUp)
     try {
