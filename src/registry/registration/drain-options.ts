@@ -5,9 +5,9 @@ import { functionOfPath } from '../api/function-of-path.ts'
 /** How an instance, or a whole registry, ends without a lost call. */
 export interface DrainOptions {
   /**
-   * Longest duration of the whole drain, ms. Only a shutdown counts time in which this process is blocked.
+   * Time for the drain, ms, which unanswered calls extend to at most 25 s unless you set it.
    *
-   * Without this option, a stop goes on for an HTTP request or a unary gRPC call without a response, to at most 25 s. It counts until
+   * Only a shutdown counts time in which this process is blocked. Without this option, a stop goes on for an HTTP request or a unary gRPC call without a response, to at most 25 s. It counts until
    * the `timeoutMs` of its function has passed, or the longest of its service if its path names none. After its response, the
    * remaining work gets one more second. A stream that has begun, WebSockets and `until` never extend a stop. Default 7,000.
    */
