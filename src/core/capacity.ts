@@ -21,13 +21,19 @@ export interface Demand {
   readonly isStranger: boolean
   /** Where its entries of the application are. */
   readonly entries: 'held' | 'arrived' | 'missing'
-  /** They keep outgrowing this part of the capacity. So they come back only if they fit into `WITH_SPARE_CAPACITY` of it. */
+  /**
+   * Set if its entries of the application keep exceeding this limit. They are then held again only if they fit into
+   * `WITH_SPARE_CAPACITY` of it. Otherwise an owner near the limit would be dropped and fetched with each change.
+   */
   readonly tightLimit?: keyof Capacity | undefined
 }
 
 /** How far entries of the application may fill the capacity. Owners hear of each other late, so together they overshoot. */
 const OVERSHOOT = 1.25
-/** How far services may fill it. An owner stops before its peers refuse, and strangers leave a rest for the others. */
+/**
+ * How far services may fill the capacity. An owner refuses its own writes at `written`, before its peers would refuse them at `held`.
+ * Owners that this node has never met are refused earlier, at `ofStrangers`, so that invented ones leave room for real ones.
+ */
 const SERVICES = { written: 1.325, ofStrangers: 1.35, held: 1.4 }
 /** The same for the share of one owner. */
 const SERVICES_OF_ONE = { written: 1.125, held: 1.25 }
@@ -62,7 +68,8 @@ export function holdingsOf<Owner extends Demand>(
     if (isStranger) ofStrangers += size.service
     else services += size.service
   }
-  // Invented services must not push out entries that are within the limit.
+  // The services of strangers may be invented. So they count only up to the margin above the limit, and cannot push out entries of the
+  // application that are within the limit.
   services += Math.min(ofStrangers, (SERVICES.held - 1) * all)
   const forLiving = Math.min(OVERSHOOT * all, SERVICES.held * all - services)
   const holdings = new Map<Owner, Holding>()
@@ -81,8 +88,8 @@ export function holdingsOf<Owner extends Demand>(
 const STATUS_ORDER = { living: 0, silent: 1, dead: 2 }
 
 /**
- * Entries that are in memory come before missing ones, so that copies do not take turns. Owners that this node has met come before
- * strangers, who may be invented. Small owners come before large ones, so that as many as possible are whole.
+ * Entries that are in memory come before missing ones, so that two owners do not keep pushing each other out. Owners that this node has met
+ * come before strangers, who may be invented. Small owners come before large ones, so that as many as possible are whole.
  */
 const byPrecedence = (a: Demand, b: Demand): number =>
   STATUS_ORDER[a.status] - STATUS_ORDER[b.status] ||
@@ -91,7 +98,10 @@ const byPrecedence = (a: Demand, b: Demand): number =>
   Number(a.entries === 'arrived') - Number(b.entries === 'arrived') ||
   a.size.application - b.size.application
 
-/** Whether the entries that always stay grow further than any owner with the same limits would write. */
+/**
+ * Whether an owner's services or entries of the library grow further than an owner with the same limits would ever write. They need this
+ * check because `holdingsOf` never drops them.
+ */
 export function isFlood(
   { size, isStranger }: Demand,
   before: Size,
@@ -112,7 +122,7 @@ export function capacityOfLibrary(capacity: Capacity): Capacity {
 
 /** What the other owners have. */
 export interface Peers {
-  /** Of the living, with the entries that are left out here. */
+  /** The total of the living owners, including the entries that this node has no room for. */
   readonly size: Size
   /** What this node holds and would keep: all services, and the entries of the application of the living. */
   readonly kept: Size
@@ -120,7 +130,7 @@ export interface Peers {
   readonly smallest: number
 }
 
-/** What the fullest node holds of others. That is the node with the fewest entries of its own. */
+/** The bytes of other owners that the fullest node of the cluster holds. That is the node with the fewest entries of its own. */
 export const fullestReplica = (own: number, { size, smallest }: Peers, { all }: Capacity): number =>
   own + limitedBytes(size) - Math.min(own, smallest, (OVERSHOOT - 1) * all)
 

@@ -39,7 +39,10 @@ interface Walk {
  */
 const SHARING_BYTES = 16_384
 
-/** The longest number, such as `-0.0000012345678901234567`. It is counted as one byte. All other values are nearer. */
+/**
+ * The length of the longest number, such as `-0.0000012345678901234567`. `Walk.bytes` counts a number as one byte, and underestimates no
+ * other value by as much. So the JSON text is at most this many times as long as that count.
+ */
 const MAX_NUMBER_BYTES = 25
 
 /**
@@ -67,7 +70,7 @@ function replaced(walk: Walk, value: unknown, key: string | number): unknown {
     return value
   const toJson = (value as { readonly toJSON?: unknown } | null)?.toJSON
   if (typeof toJson !== 'function') return value
-  // A Buffer makes an array of all its bytes, which can fill the heap before one of them is counted.
+  // The `toJSON` of a Buffer makes an array of all its bytes, which can fill the heap before any is counted. So check the size first.
   if (isBytes(value) && exceeds(walk, value.byteLength) && listsBytes(toJson)) throw tooLong(walk)
   return toJson.call(value, String(key))
 }
@@ -111,7 +114,7 @@ function copyNested(walk: Walk, value: object): Json {
   const before = walk.bytes
   const depth = ancestors.length
   const known = walk.copies?.get(value)
-  // At a greater depth, the object may exceed the limit of nesting.
+  // A copy is reused only at the same or a lower depth. Further down, the same object may exceed `maxDepth`.
   if (known !== undefined && depth <= known.depth) {
     countBytes(walk, known.bytes)
     return known.copy
@@ -151,7 +154,8 @@ function copyObject(walk: Walk, object: object): Json {
     // V8 makes this form of the check free inside such a loop, but not `Object.hasOwn`.
     if (!Object.prototype.hasOwnProperty.call(copy, key)) continue
     const given = copy[key]
-    // Most values of a payload need no more than a count. One that exceeds the limit goes on, for the path in its error.
+    // A fast path for the strings and numbers of a payload, which only need to be counted. A value that exceeds the limit takes the slow
+    // path, so that the error can name its key.
     const bytes = walk.limits.isPayload === true ? plainBytesOf(given) : 0
     if (bytes > 0 && !exceeds(walk, key.length + 4 + bytes)) {
       walk.bytes += key.length + 4 + bytes
@@ -169,13 +173,13 @@ function copyObject(walk: Walk, object: object): Json {
     hasOmitted ||= isOmitted
     walk.path.pop()
   }
-  // JSON leaves those of a payload out by itself.
+  // A payload may keep its `undefined` properties, because `JSON.stringify` leaves them out later.
   const isWhole = !hasOmitted || walk.limits.isPayload === true
   const entries = isWhole ? undefined : Object.entries(copy).filter(([, value]) => value !== undefined)
   return frozen(walk, (entries ? Object.fromEntries(entries) : copy) as Json)
 }
 
-/** As `copyValue` counts a text or a number. 0 for any other value. */
+/** The bytes that `copyValue` counts for a string or a finite number. 0 for any other value. */
 const plainBytesOf = (value: unknown): number =>
   typeof value === 'string' ? value.length + 2 : Number.isFinite(value) ? 1 : 0
 
@@ -223,7 +227,7 @@ const tooDeep = (walk: Walk): RollcallError =>
   )
 
 const IDENTIFIER = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u
-/** A key may itself be what is too long. */
+/** An error shows only this many characters of a key, because the key itself may be what exceeds the limit. */
 const MAX_SHOWN_KEY = 64
 
 function pathText(walk: Walk): string {

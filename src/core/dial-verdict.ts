@@ -9,7 +9,10 @@ export interface DialFacts {
   readonly isConnected: boolean
   /** Something besides dials suggests its death, and it has not shown since that it lives. */
   readonly isLost: boolean
-  /** It lived on after these findings: a firewall rejects the dials, or its addresses exist on several hosts. */
+  /**
+   * Findings of earlier dials after which the node was still alive, so they prove nothing. For example, a firewall refuses the dials, or
+   * its addresses exist on several hosts.
+   */
   readonly ignoredFindings: readonly Absence[]
 }
 

@@ -39,7 +39,7 @@ export class EntryIndex<V> {
     const slot = keys.get(entry.key)
     if (slot === entry) keys.delete(entry.key)
     else if (slot instanceof Set && slot.delete(entry)) {
-      // The size comes first: to find its first item, a set walks over the deleted ones.
+      // Check the size before iterating: to find its first item, a `Set` walks over all the deleted ones.
       if (slot.size === 1) for (const only of slot) keys.set(entry.key, only)
     } else return
     if (--indexed.size === 0) this.#topics.delete(entry.topic)

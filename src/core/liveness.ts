@@ -7,8 +7,8 @@ export interface LivenessLimits {
 /**
  * Longest silence of a node that is up, ms.
  *
- * It is `downPeriodMs` or twice the node's promise, whichever is longer. So nodes with different options do not misjudge
- * each other. No promise delays the purge.
+ * It is `downPeriodMs` or twice the node's `promiseMs`, whichever is longer. So nodes with different options do not misjudge each other.
+ * However long `promiseMs` is, the node is purged after `permdownPeriodMs`.
  */
 export const allowedSilenceMs = (promiseMs: number, limits: LivenessLimits): number =>
   Math.max(limits.downPeriodMs, Math.min(2 * promiseMs, limits.permdownPeriodMs))
@@ -32,10 +32,11 @@ export interface SignOfLife extends LastBeat {
 /**
  * The last beat after a sign of life.
  *
- * Only a newer beat counts, so an old one delivered again changes nothing. From the owner itself the newest known beat
- * counts again, because the owner is there to send it. `heardAt` never goes back and never passes `now`.
+ * Only a newer beat counts, so an old one delivered again changes nothing. From the owner itself the newest known beat counts again,
+ * because the owner is there to send it. `heardAt` never goes back and never passes `now`.
  *
- * @param isJoining - the newest beat counts again from everybody. Otherwise a peer could hide the node until its next one
+ * @param isJoining - the newest beat counts again from any peer. Otherwise a peer that first reports it as long ago would keep the node
+ * hidden until its next beat
  */
 export function updateLastBeat(
   last: LastBeat | undefined,

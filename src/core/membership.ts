@@ -81,7 +81,7 @@ export class Membership {
     return last > incarnation ? last : undefined
   }
 
-  /** Whether a head that somebody tells of says more about the node than is known here. */
+  /** Whether a head that a peer reports says more about the node than is known here. */
   isNews(node: NodeId, { incarnation, version, beat, left }: SignedHead): boolean {
     const member = this.#members.get(node)
     if (member?.lastBeat.incarnation !== incarnation) return true
@@ -110,7 +110,8 @@ export class Membership {
     if (this.#members.size >= this.#limits.maxNodes) return 'full'
     this.#retired.delete(node)
     const lastBeat = updateLastBeat(undefined, sign, now)
-    // A node that was purged must answer a question like any other that is down.
+    // A purged node that is heard again starts as down, not as joining. The message may be old, so the node must first prove that it lives,
+    // like any other that is down (P3).
     const life = { is: 'down', reason: 'silent', since: lastBeat.heardAt } as const
     this.#set(
       retired?.incarnation === sign.incarnation
@@ -121,7 +122,7 @@ export class Membership {
     return 'new'
   }
 
-  /** Takes one step. Undefined if the node is no member. Only a goodbye counts for others too. */
+  /** Takes one step. Undefined if the node is no member, except for a goodbye: that is recorded for any node. */
   apply(node: NodeId, evidence: Evidence, now: number, around: Surroundings): Transition | undefined {
     const was = this.#members.get(node) ?? (evidence.is === 'left' ? this.#former(node, now) : undefined)
     if (was === undefined) return undefined
@@ -138,7 +139,7 @@ export class Membership {
     return newMember(node, { incarnation, beat, promiseMs: 0, heardAt })
   }
 
-  /** Tells the members the time, if one is due. Stops after `limit` steps with effects: call it again. */
+  /** Gives the evidence `time` to each member whose deadline has come. Stops after `limit` steps with effects: call it again. */
   judge(now: number, around: Surroundings, limit = Infinity): Transition[] {
     const transitions: Transition[] = []
     if (around.runTime(now) < this.#dueAt) return transitions

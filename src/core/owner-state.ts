@@ -109,7 +109,7 @@ export class OwnerState<V> {
         return
       }
       const entry = this.#entries.get(logged.ref)
-      // With another version, a later write to this ref follows in the log.
+      // If the entry is gone or has another version, this put is outdated: a later write to its ref follows in the log.
       if (entry?.version === logged.version) writes.push(toPut(entry))
     })
     return writes
@@ -121,7 +121,7 @@ export class OwnerState<V> {
     const updates: { entry: Entry<V>; previous: Entry<V> }[] = []
     let reasons: Map<number, string> | undefined
     for (const write of writes) {
-      // No entry can have the ref of a first write.
+      // A write whose ref equals its version creates the entry, so there is no previous one to look up.
       const previous = write.ref === write.version ? undefined : this.#entries.get(write.ref)
       if (write.kind === 'put') {
         const entry = this.#toEntry(head.incarnation, write)
@@ -158,7 +158,7 @@ export class OwnerState<V> {
     for (const [ref, entry] of after) {
       const previous = isSameIncarnation ? before.get(ref) : undefined
       if (previous === undefined) joins.push(entry)
-      // J6: the same ref and version mean the same write, so the existing object stays. Not so in a repair.
+      // J6: the same ref and version mean the same write, so the existing object stays. A repair also compares the content.
       else if (previous.version === entry.version && (!isRepair || isSame(previous, entry)))
         after.set(ref, previous)
       else if (isMoved(previous, entry)) {

@@ -1,8 +1,8 @@
-// Every node pays for every gossip message. So what each node sends about one failure costs the square of the cluster, and a large
-// cluster must say less than a small one.
+// Every node receives every gossip message. If each node sends one about a failure, the cost grows with the square of the cluster's size. So
+// the nodes of a large cluster must send fewer.
 //
-// All tests for the size of a cluster are here. Two nodes can get different results, because they know different nodes. So a test may
-// decide what a node sends, and how it judges, but not whether it passes on what others need.
+// All checks of the size of a cluster are here. Two nodes can get different results, because they know different nodes. So a check may decide
+// what a node sends, and how it judges, but not whether it passes on what others need.
 
 /** Up to this many nodes, no period depends on their number, and a node may dial all of them. */
 const FEW_NODES = 8
@@ -16,10 +16,10 @@ export type Counts = Record<'all' | 'joining' | 'up' | 'rare' | 'silent' | 'sear
 /** The factor by which heartbeats and periodic syncs are further apart than among few nodes. */
 export const scaleOf = (nodes: number): number => nodes / FEW_NODES
 
-/** Whether a node keeps connections only to some of these peers. Unlike the other tests, this one follows an option. */
+/** Whether a node keeps connections only to some of these peers. Unlike the other checks, this one follows an option. */
 export const exceedsFullMesh = (peers: number, fullMeshNodes: number): boolean => peers >= fullMeshNodes
 
-/** Whether the heartbeats of some member are too rare to show its death in time. Its goodbye then must not get lost. */
+/** Whether the heartbeats of some member are too rare to show its death in time. A lost goodbye would then be noticed late. */
 export const someBeatRarely = ({ rare }: Counts): boolean => rare > 0
 
 /** Whether hints must be few, and silence is judged by ages. A cluster that has shrunk stays large while heartbeats are rare. */
@@ -31,7 +31,10 @@ export const mayConnectToAll = ({ all }: Counts): boolean => all < FEW_NODES
 /** Whether these nodes are too many for a hint, a ping or a dial each. So many usually go missing in a network split. */
 export const areMany = (nodes: number): boolean => nodes > FEW_NODES
 
-/** More than a third of the cluster has just died, so some node has probably died with all its neighbours, of which it has more than three. */
+/**
+ * Whether more than a third of the cluster has just died. Some node has then probably died together with all its neighbours, so that nobody
+ * reports it. A node has more than three neighbours, so three deaths are too few for that.
+ */
 export const haveManyDied = (justDied: number, { up }: Pick<Counts, 'up'>): boolean =>
   justDied > Math.max(3, up / 2)
 

@@ -10,8 +10,8 @@ export type LoggedWrite = Pick<Put<unknown>, 'kind' | 'version' | 'ref'> | Remov
  */
 export const DEFAULT_LOG_LIMIT = 4_096
 /**
- * The log of a large owner has at least one write for so many entries. Otherwise a peer would need snapshot after snapshot
- * while the users of that owner reconnect.
+ * The log of a large owner keeps at least one write for this many entries: 25,000 writes for 100,000 entries. Otherwise a peer would need
+ * snapshot after snapshot while the users of that owner reconnect.
  */
 const ENTRIES_PER_WRITE = 4
 

@@ -67,13 +67,14 @@ export class Writer<V> {
   /**
    * Returns all writes since the last call as one frame. Without new writes it is a heartbeat.
    *
-   * @param maxEntries - up to this many entries, the frame is a snapshot. Not if it has removals, because only they say why
+   * @param maxEntries - if this node has at most so many entries, the frame is a snapshot. New removals still go out as a delta, because a
+   * snapshot lacks their reasons
    */
   takeFrame(maxEntries = 0): Frame<V> {
     const state = this.#state()
     const [incarnation, from, to] = [this.#incarnation, this.#taken, this.#version]
     this.#taken = to
-    // After many removals a snapshot is shorter, but it has no reasons.
+    // After many removals, `frameSince` would choose the shorter snapshot. That would lose their reasons, so send the delta.
     if (from > 0 && from >= state.horizon && from < this.#lastReason)
       return { incarnation, from, to, writes: state.writesSince(from) }
     const frame = state.frameSince({ incarnation, version: from })

@@ -1,8 +1,8 @@
 import { ALONE_MS, MAX_SYNC_MS, MAX_WAIT_MS, type Knowledge, type Outcome } from './state.ts'
 
 /**
- * When a node at whose seeds nothing answers takes itself for the first of its cluster. That is a guess, because a firewall also keeps
- * all seeds silent. By default only a seed makes it, since a seed must be able to start first.
+ * When a node assumes that it is the first of its cluster: nothing answers at its seeds, and it has run for `aloneMs`. That is a guess,
+ * because a firewall also keeps all seeds silent. By default only a seed makes it, since a seed must be able to start first.
  */
 export interface FirstNodeRule {
   readonly aloneMs?: number | undefined
@@ -36,17 +36,21 @@ const hasEntries: Question = (known, rule) =>
 
 const isReady: Question = (known, rule) => {
   if (known.life !== 'open' || known.isCutOff) return undefined
-  // Something at a saved address has begun to answer, and rejects this node.
+  // The node found nobody to join, but something at a saved address has since begun to answer, and rejects it. So being alone is no longer
+  // proven.
   return known.start.is === 'alone' && known.leads !== 'none' ? isFirst(known, rule) : hasJoined(known, rule)
 }
 
-/** A seed whose dial has failed may answer the next one. */
+/** A node with seeds waits up to `MAX_WAIT_MS` even if all dials have failed, because a seed may answer the next one. */
 const hasFirstSync: Question = (known) => {
   const isDue = awaitsFirstSync(known) || (known.firstSyncAt === undefined && known.hasSeeds)
   return isDue ? after(MAX_WAIT_MS, known) : 'proven'
 }
 
-/** Whether a sync has named the other nodes. A new cluster may be a restarted seed, which knows nobody yet. */
+/**
+ * Whether a sync has named the other nodes. Until `newUntil` that is only assumed: what looks like a new cluster may be a restarted seed
+ * that the other nodes have not found again.
+ */
 const knowsNodes: Question = (known, rule) => {
   const { firstSyncAt, newUntil = 0, now } = known
   if (firstSyncAt === undefined)
@@ -55,7 +59,7 @@ const knowsNodes: Question = (known, rule) => {
   return now < newUntil ? 'assumed' : 'timed-out'
 }
 
-/** A join gets more time while a seed answers, or still may. */
+/** The wait for a join times out after `ALONE_MS`, or after `MAX_SYNC_MS` while a seed answers or still may. */
 const isJoinOverdue: Question = (known) => {
   if (known.start.is === 'informed') return known.start.how
   return after(awaitsFirstSync(known) || known.start.is === 'syncing' ? MAX_SYNC_MS : ALONE_MS, known)
@@ -68,30 +72,36 @@ const NO_GUESS: readonly Outcome[] = ['proven', 'timed-out']
 
 /** What each caller asks about the knowledge of its node, and which outcomes it accepts. `Deliveries` has the waits for own writes. */
 const NEEDS = {
-  /** `whenReady` and `/readyz`. A process behind a firewall must not replace a working one. */
+  /** `whenReady` and `/readyz`. They accept no guess, or a process that a firewall cuts off would be ready and replace a working one. */
   ready: [isReady, NO_GUESS],
   /** `serve` and `pubsub.whenReady`. */
   serving: [isReady, ANY],
-  /** An instance of `serve` gets no calls before, because its handler would read an empty replica. */
+  /** Until this is met, an instance of `serve` gets no calls, because its handler would read an empty replica. */
   handler: [hasEntries, ANY],
-  /** Before, a lookup that misses is `degraded`, and `owns` and `hold` take no key. */
+  /** Until this is met, a lookup that misses is `degraded`, and `owns` and `hold` take no key. */
   lookups: [hasJoined, ANY],
-  /** Before, the registry is `degraded`. */
+  /** Until this is met, the registry is `degraded`. */
   caughtUp: [isCaughtUp, ANY],
-  /** Before, a call without an instance waits. */
+  /** Until this is met, a call that finds no instance waits. */
   calls: [
     (known, rule) => isCaughtUp(known, rule) && (hasJoined(known, rule) ?? after(MAX_WAIT_MS, known)),
     ANY,
   ],
-  /** Before, the feeds of a node that has not joined answer 503, although it knows instances. */
+  /** Until this is met, the feeds of a node that has not joined answer 503, even if it knows instances. */
   feeds: [isJoinOverdue, ANY],
   /** The first list of a subscriber, and `responsible`. */
   presence: [hasFirstSync, ANY],
-  /** The event `status`. The reminder of a user can show before the node to which that user has moved. */
+  /**
+   * The event `status`. It also waits while the node is `syncing`: the reminder that a user has left one node can arrive before the entries
+   * of the node to which that user has moved.
+   */
   status: [(known, rule) => (known.start.is === 'syncing' ? undefined : hasFirstSync(known, rule)), ANY],
-  /** Before, a pubsub keeps its messages for members that it does not know. */
+  /** Until this is met, a pubsub keeps its messages for members that it does not know yet. */
   pubsub: [knowsNodes, ANY],
-  /** The same without any subscription. Such a process may end at once, and then nobody could tell the members of a gap. */
+  /**
+   * The same for a process that only publishes. It accepts no guess: it may exit at once, and then nobody could tell the members that they
+   * have missed messages.
+   */
   job: [knowsNodes, NO_GUESS],
 } as const satisfies Record<string, readonly [Question, readonly Outcome[]]>
 

@@ -1,18 +1,19 @@
 import { MAX_WAIT_MS } from './state.ts'
 import type { Effect, Knowledge, Outcome, Pause, Surroundings, Synced } from './state.ts'
 
-/** A busy process is often late by less, ms. */
+/** A tick that is late by no more than this is no pause, because that often happens in a busy process, ms. */
 export const MIN_PAUSE_MS = 1_000
 /** A connection may have died during the pause. So another neighbour is asked after this time, ms. */
 const ASK_AGAIN_MS = 250
 
-/** A tick was late. That misses a pause in which the monotonic clock stands still. */
+/** A late tick shows that the process was paused. A pause in which the monotonic clock stands still is not noticed here. */
 export function afterLateTick(known: Knowledge, lateMs: number, { limits }: Surroundings): Knowledge {
   const { now: endedAt, pause: last } = known
   const isLong = lateMs >= limits.downPeriodMs / 2
   const longPauses = known.longPauses + Number(isLong)
   if (lateMs <= Math.max(MIN_PAUSE_MS, limits.broadcastPeriodMs)) return { ...known, longPauses }
-  // A process that blocks again and again never catches up. Its short pauses must not prolong a long one.
+  // A process that blocks again and again never catches up, because each block starts a new pause. So a short pause inherits `long` only
+  // until a sync has followed the long one. Otherwise the effects of the long pause would never end.
   const inherited = last?.long?.hasSynced === false ? last.long : undefined
   const long = isLong ? { endedAt, hasSynced: false } : inherited
   const pause = { endedAt, long, stalePeers: new Set([]), hasFreshPeer: false, asks: 0, askedAt: -Infinity }
@@ -26,11 +27,11 @@ export function pauseAfterSync(pause: Pause, { peer, startedAt, says }: Synced):
   return { ...pause, long, stalePeers: new Set([...pause.stalePeers, peer]) }
 }
 
-/** The wait doubles with each neighbour that does not answer. */
+/** When to ask for the next sync. The wait doubles with each neighbour that does not answer. */
 export const askAt = ({ askedAt, asks, stalePeers }: Pause): number =>
   askedAt + ASK_AGAIN_MS * 2 ** Math.max(0, asks - stalePeers.size - 1)
 
-/** A node is behind until it has synced with one that is not. */
+/** After a pause, a node is behind until it has synced with a peer that is not behind itself. */
 export function catchUp(known: Knowledge, around: Surroundings, effects: Effect[]): Knowledge {
   const { pause, now } = known
   if (pause === undefined) return known
@@ -41,7 +42,7 @@ export function catchUp(known: Knowledge, around: Surroundings, effects: Effect[
   return { ...known, pause: { ...pause, asks: pause.asks + 1, askedAt: now } }
 }
 
-/** If all nodes were paused, as on a laptop that slept, none of them knows more than all of them together. */
+/** If all nodes were paused, as on a laptop that slept, every peer is behind too. A sync with each of them is then enough. */
 function isSynced({ hasFreshPeer, stalePeers }: Pause, around: Surroundings): boolean {
   const areAllStale = around.members().every(({ node, status }) => status !== 'up' || stalePeers.has(node))
   return !around.isFetching() && (hasFreshPeer || (stalePeers.size > 0 && areAllStale))
@@ -50,11 +51,11 @@ function isSynced({ hasFreshPeer, stalePeers }: Pause, around: Surroundings): bo
 function outcomeOf(pause: Pause, elapsedMs: number, around: Surroundings): Outcome | undefined {
   const [members, hasSynced] = [around.members(), isSynced(pause, around)]
   const isNoneUp = members.every(({ status }) => status !== 'up')
-  // A node that replaces another one comes up only after a dial.
+  // Also wait for nodes that are about to come up. For example, one that replaces another is shown only after a dial to the old one.
   const isOneComing = members.some(({ life }) => life.is === 'joining' || life.is === 'returning')
   if (hasSynced ? !isOneComing : isNoneUp && around.seeds().every(({ isOwn }) => isOwn)) return 'proven'
   const hasReachedOne = hasSynced || (pause.stalePeers.size > 0 && !around.isFetching())
-  // A node that reaches nobody for a down period is cut off instead.
+  // A node that reaches no peer stays behind for a down period. By then its members go down, and it counts as cut off instead.
   const limitMs = hasReachedOne || isNoneUp ? MAX_WAIT_MS : Math.max(MAX_WAIT_MS, around.limits.downPeriodMs)
   return elapsedMs >= limitMs ? 'timed-out' : undefined
 }

@@ -2,7 +2,7 @@ import type { NodeId } from '../frame.ts'
 import { MAX_SYNC_MS, MAX_WAIT_MS } from './state.ts'
 import type { Effect, Knowledge, Start, Surroundings, Syncing } from './state.ts'
 
-/** Notes what the seeds and the saved peers have shown. */
+/** Updates the fields that say what the dials to the seeds and the saved peers have found. */
 export function withLeads(known: Knowledge, around: Surroundings): Knowledge {
   const [seeds, hasMembers] = [around.seeds(), around.members().length > 0]
   const others = seeds.filter(({ isOwn }) => !isOwn)
@@ -19,7 +19,8 @@ export function withLeads(known: Knowledge, around: Surroundings): Knowledge {
     isSeed,
     isUnanswered: !hasMembers && !hasNeighbours && others.every(({ found }) => found !== undefined),
     wereSeedsDown: known.wereSeedsDown || (isSearching && leads === 'failed'),
-    // Other nodes look for a node only if it is a seed.
+    // A seed, or a node with nobody to dial, may have restarted while its cluster lives on. The others get some time to find it again. Any
+    // other node learns `newUntil` from a sync, because nobody looks for it.
     newUntil: known.newUntil ?? (isSeed || leads === 'none' ? known.startedAt + MAX_WAIT_MS : undefined),
   }
 }
@@ -35,12 +36,12 @@ export function nextStart(known: Knowledge, around: Surroundings, effects: Effec
   const isLate = start.awaited?.size !== 0
   if (isLate && known.now < start.since + MAX_SYNC_MS) return start
   if (isLate) effects.push({ do: 'warn' })
-  // The count comes after the sync, because the seeds that are members by then need not be asked.
+  // The seeds that accept this node are counted after the sync, because those that are members by then need not be asked.
   if (around.countsSeeds) effects.push({ do: 'countSeeds' })
   return { is: around.countsSeeds ? 'counting' : 'informed', how: isLate ? 'timed-out' : start.how }
 }
 
-/** Nodes that come after the first syncs do not prolong the wait. */
+/** Updates the nodes whose entries the start waits for. The set only shrinks, so nodes that join later do not prolong the wait. */
 function withAwaited(start: Syncing, known: Knowledge, around: Surroundings): Syncing {
   let { how } = start
   if (start.awaited === undefined && mayLearnMore(known, around)) {
@@ -53,14 +54,18 @@ function withAwaited(start: Syncing, known: Knowledge, around: Surroundings): Sy
     if (until === undefined || life.is !== 'joining' || around.exceedsLimit(node)) continue
     if (around.lacksWritesOf(node)) awaited.set(node, until)
     else if (known.now >= until) how = 'timed-out'
-    // A node that nobody has heard lately is probably dead. But a peer that was paused cannot know that.
+    // A node that nobody has heard lately is probably dead, so it is not awaited. But if a peer was paused, all nodes look silent in its
+    // reports, so they are awaited after all.
     else if (doubt.tooSilentAt === undefined || around.hasMetPausedPeer())
       awaited.set(node, Math.min(until, known.now + MAX_WAIT_MS))
   }
   return { ...start, how, awaited }
 }
 
-/** The first node to answer may be a newcomer too. Then the other seeds get some seconds. */
+/**
+ * Whether further syncs may name more nodes. The first peer to answer may have just started too, and know nobody. The other seeds and
+ * neighbours then get some seconds to answer.
+ */
 const mayLearnMore = (known: Knowledge, around: Surroundings): boolean =>
   known.firstSyncAt === undefined
     ? known.hasNeighbours

@@ -8,7 +8,7 @@ export const ALONE_MS = 10_000
 /** The longest wait for the entries of the cluster, from the first node that is up, ms. */
 export const MAX_SYNC_MS = 30_000
 
-/** How a wait has ended: by an answer, by a guess that silence means what it usually means, or because its time ran out. */
+/** How a wait has ended: by an answer, by a guess (such as "no seed answers, so this node is the first"), or by a time-out. */
 export type Outcome = 'proven' | 'assumed' | 'timed-out'
 
 /** How far the start of this node has come. It only moves down this list. */
@@ -18,9 +18,9 @@ export type Start =
   /** There was nobody to join. */
   | { readonly is: 'alone' }
   | Syncing
-  /** It has the entries, and counts the seeds that accept it. */
+  /** The node has the entries, and counts the seeds that accept it. */
   | { readonly is: 'counting'; readonly how: Outcome }
-  /** It stays so when the other nodes have gone. */
+  /** The start is over. The node stays `informed` even if all other nodes go away. */
   | { readonly is: 'informed'; readonly how: Outcome }
 
 /** A node is up, and the entries of others are on their way. */
@@ -35,12 +35,15 @@ export interface Syncing {
 /** The process was frozen or blocked, and has missed writes. */
 export interface Pause {
   readonly endedAt: number
-  /** Set after half of the down period, which may have taken this node down. Shorter pauses inherit it until a sync. */
+  /**
+   * Set if the pause lasted half of the down period or more, so that others may have taken this node down. A later short pause inherits it,
+   * unless a sync came in between.
+   */
   readonly long: { readonly endedAt: number; readonly hasSynced: boolean } | undefined
   /** Peers that were behind too, like the other workers of a frozen container. */
   readonly stalePeers: ReadonlySet<NodeId>
   readonly hasFreshPeer: boolean
-  /** The syncs that it has asked for, and when the next one is due. */
+  /** How many syncs this node has asked for since the pause, and when it asked for the last one. */
   readonly asks: number
   readonly askedAt: number
 }
@@ -50,16 +53,19 @@ export interface Knowledge {
   readonly startedAt: number
   /** The time of the last step. */
   readonly now: number
-  /** A node that closes still learns, because a job may only then find its cluster. */
+  /** A `closing` node still updates its knowledge, because a short job may find its cluster only while it closes. */
   readonly life: 'open' | 'closing' | 'stopped'
   readonly start: Start
-  /** `open`: a seed or a saved peer has not failed. `failed`: all have, but there should be a cluster. */
+  /**
+   * The leads are the seeds and the saved peers. `open`: one of them has not failed yet. `failed`: all have, but this node knows members or
+   * keeps dialling, so there should be a cluster. `none`: there is nobody to join.
+   */
   readonly leads: 'open' | 'failed' | 'none'
   readonly hasNeighbours: boolean
-  /** Whether `join` has entries for other nodes, and one for this node. */
+  /** Whether the option `join` names other nodes (`hasSeeds`), and whether it names this one (`isSeed`). */
   readonly hasSeeds: boolean
   readonly isSeed: boolean
-  /** It knows no node, and nothing has answered at its seeds. A node that refuses it has answered. */
+  /** This node knows no other, and nothing has answered at its seeds. A seed that rejects this node counts as an answer. */
   readonly isUnanswered: boolean
   /** All leads had failed at some time before the first sync. */
   readonly wereSeedsDown: boolean
@@ -96,7 +102,7 @@ export interface Synced {
 
 export type Effect =
   | { readonly do: 'countSeeds' | 'warn' }
-  /** With a neighbour that is not among these, if there is one. */
+  /** Sync with a neighbour that is not in `stalePeers`, if there is one. */
   | { readonly do: 'sync'; readonly stalePeers: ReadonlySet<NodeId> }
 
 export interface Seed {

@@ -1,24 +1,30 @@
 import type { NodeId } from '../frame.ts'
 import type { Life, Member } from './member.ts'
 
-/** Ages of unknown nodes are passed on too, because a gateway may know fewer nodes than those behind it. Anybody can invent them. */
+/**
+ * The most rows for nodes that are unknown here. Their ages are passed on too, because a gateway may know fewer nodes than those behind it.
+ * The number is limited, because anybody can invent them.
+ */
 const MAX_UNKNOWN = 256
 
 export interface Age {
   readonly tags: readonly number[]
-  /** The one that is sent. It is the second once any node has found the first ambiguous, because that node may still do so. */
+  /**
+   * Which of the two `tags` is sent. After a collision of the first, here or at another node, it stays the second, because that node may
+   * still be unable to resolve the first.
+   */
   tag: number | undefined
   /** Undefined if no member has the tag. */
   member: Member | undefined
-  /** Copies of its fields. Members have many shapes, which makes a loop over them several times slower. */
+  /** Copies of fields of `member`. Members have many object shapes in V8, which makes a loop over them several times slower. */
   life: Life['is'] | undefined
   beat: number
   downPeriodMs: number
   /** The node has certainly lived at this time. */
   livedAt: number
-  /** The highest age that it has lately reached again and again without a suspicion. */
+  /** The highest age that the node has lately reached again and again without being suspected. */
   usualMs: number
-  /** The neighbour that has told so. */
+  /** The neighbour that has reported `livedAt`. */
   via: NodeId | undefined
 }
 

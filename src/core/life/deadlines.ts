@@ -3,22 +3,22 @@ import { scaleOf } from '../scale.ts'
 import type { Surroundings } from './evidence.ts'
 import { isUnheard, type Member } from './member.ts'
 
-// The times of a silence. A node is down when nobody has heard it for its down period D. What others have heard arrives as ages.
-// Those are not signed, so the node is also down when this node has missed two of its heartbeats and D has passed.
+// The deadlines for a silent node. It is down when nobody has heard it for its down period D. What others have heard arrives as ages. Those
+// are not signed, so the node is also down when this node has missed two of its heartbeats and D has passed.
 //
-// The deadlines are run times of this node, so its own pauses are no silence of others.
+// The deadlines are in run time, which stands still while this process is paused. So its own pause does not make others look silent.
 
-/** The times of a silence, as parts of the down period. */
+/** Intervals and thresholds, as fractions of the down period. */
 export const OF_DOWN_PERIOD = {
-  /** Longest time between two verdicts, two asks or two answers. */
+  /** The longest time between two checks of the deadlines, and the longest delay of an answer to a hint or a beat request. */
   step: 1 / 8,
   /** Each link carries the ages at least this often. */
   exchange: 1 / 4,
-  /** A node with a higher age is overdue. News of it no longer waits for the next exchange. */
+  /** A node with a higher age is overdue. A lower age for it is then passed on at once, and not with the next exchange. */
   overdue: 3 / 10,
   /** A node with a higher age is suspected. With the default options, the next check comes before half of the period is over. */
   suspect: 9 / 20,
-  /** A node is asked for a beat when so much is left. */
+  /** A silent node is asked for a beat when this much time is left before it goes down. */
   ask: 1 / 3,
 } as const
 
@@ -107,7 +107,10 @@ function showableUntil(member: Member, timing: Timing): number {
 export const isTooSilentToShow = (member: Member, now: number, timing: Timing): boolean =>
   timing.runTime(now) > showableUntil(member, timing)
 
-/** From this run time on, a new member cannot come up without a sign of life. While its entries are missing, only its heartbeats count. */
+/**
+ * From this run time on, a new member cannot come up without a sign of life. Ages do not extend `downAt` before it is up, so a member whose
+ * entries never arrive also reaches this time when its heartbeats stop.
+ */
 export const admissibleUntil = (member: Member, timing: Timing): number =>
   Math.min(showableUntil(member, timing), deadlines(member, timing).downAt)
 
@@ -116,8 +119,8 @@ export const isTooOld = (member: Member, now: number, timing: Timing): boolean =
   timing.runTime(now) > deadlines(member, timing).suspectAt
 
 /**
- * When to repeat an unanswered question to a node that is down. The first one is repeated if the node was heard after
- * it went down. A repeat is repeated only if the node was heard again after it.
+ * When to repeat an unanswered ping or challenge to a node that is down. The first one is repeated if the node was heard after it went
+ * down. Each further repeat needs the node to be heard after the last one, so that a dead node is not asked for ever.
  */
 export function repeatQuestionAt({ life, lastBeat, doubt: { questions } }: Member): number {
   if (questions === undefined || !('since' in life)) return Infinity

@@ -5,7 +5,7 @@ import type { Counts } from '../scale.ts'
 import type { DownReason, HintKind, Member, Search, SuspicionReason } from './member.ts'
 
 /**
- * Why a node is dialled: for a hint, for a search, or for a conflict of names or places.
+ * Why a node is dialled: for a hint, for a search, or because it shares its name or its addresses with another node (`conflict`).
  *
  * - `return`: it is down, but may live
  * - `transport`: the transport dialled by itself
@@ -37,7 +37,7 @@ export type Evidence =
   | { readonly is: 'notReached' }
   /** The replica has taken a beat that `via` delivered, or what `via` offered in a sync. */
   | { readonly is: 'delivered' | 'offered'; readonly via: NodeId }
-  /** The nodes with its name or place have been dialled. */
+  /** It may come up: the nodes with the same name or addresses, if there are any, have been dialled. */
   | { readonly is: 'admitted'; readonly downPeriodMs?: number | undefined }
   | { readonly is: 'connected' }
   | { readonly is: 'hangingUp' }
@@ -49,7 +49,7 @@ export type Evidence =
   | { readonly is: 'hinted'; readonly kind: HintKind }
   /** Its age has come with the mark of a proven death. */
   | { readonly is: 'markedDead' }
-  /** It has not answered a probe for half of the time that it has. */
+  /** It has not answered a probe within half of the probe's time-out. */
   | { readonly is: 'answersLate' }
   | { readonly is: 'checkDue'; readonly kind: HintKind; readonly unlessHeardAfter: number }
   | { readonly is: 'dialled'; readonly found: Finding; readonly purpose: Purpose }

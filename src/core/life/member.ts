@@ -67,9 +67,12 @@ export type Life =
 
 /** The search for a node that is up, and that this one cannot probe. Each stage is a new object. */
 export interface Search {
-  /** It waits for: the answer to a hint of anybody, the pings of neighbours, the answer to its own hint, a timer, a dial. */
+  /**
+   * What the stage waits for. `listening`: the node's answer to the last hint, whoever sent it. `pinging`: the pings of neighbours.
+   * `calling`: its answer to the hint of this node. `pausing`: a timer. `dialling`: a dial.
+   */
   readonly is: 'listening' | 'pinging' | 'calling' | 'pausing' | 'dialling'
-  /** A hint, or the end of its connection. */
+  /** What began the search: a hint of this kind, or the end of the connection to the node. */
   readonly cause: 'late' | 'silent' | 'disconnected'
   /** A sign of life since this time ends the search. */
   readonly since: number
@@ -95,7 +98,7 @@ export interface Member {
   readonly life: Life
   /** What readers see of `life`. It is `joining` until the node has been up. */
   readonly status: 'joining' | 'up' | 'down'
-  /** Its own option. Known once it has been up. */
+  /** The member's own `downPeriodMs`. Known once it has been up. */
   readonly downPeriodMs: number | undefined
   /** When this node sent the last question that the member has answered while it was down. */
   readonly answeredAt: number | undefined
@@ -105,13 +108,16 @@ export interface Member {
 
 /** What this node does about a member that may have failed. Empty for most members. */
 export interface Doubt {
-  /** The run time at which it was last asked for a beat, because its time was nearly over. */
+  /** The run time at which it was last asked for a beat, because it was about to go down. */
   readonly askedAt?: number
-  /** The run time at which it was found too silent to come up for the first time. */
+  /** The run time at which a `joining` member was found too silent to be shown. It is down `FIRST_SIGN_MS` later, unless it is heard. */
   readonly tooSilentAt?: number | undefined
   /** The run time at which its port was last checked because it is suspected. */
   readonly portCheckedAt?: number
-  /** When it was last dialled because of what others say, or will be. By kind, since a node is often late before it dies. */
+  /**
+   * When it was last dialled, or will be, because of a hint or because another node announced its addresses (`place`). Each kind has its
+   * own time, so that a `late` hint does not delay the dial for a `lost` hint that follows.
+   */
   readonly checkedAt?: Readonly<Partial<Record<HintKind | 'place', number>>>
   readonly search?: Search | undefined
   readonly questions?: Questions | undefined
@@ -193,5 +199,5 @@ export function ignoreFinding(member: Member, found = member.proof.absence?.foun
   return withProof(member, { absence: undefined, ignoredFindings: [...ignoredFindings, found] })
 }
 
-/** The node gave a sign of life that it made after all that suggests its death. */
+/** Drops the evidence of a death, after a sign of life that the node has certainly made later than that evidence. */
 export const clearLoss = (member: Member): Member => withProof(ignoreFinding(member), { lostAt: undefined })

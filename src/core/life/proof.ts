@@ -40,7 +40,7 @@ export function weighProof(member: Member, evidence: Clue, now: number, around: 
       const isLoss = proof.link !== 'closing' && !evidence.hasTimedOut
       return to(withProof(member, { link: 'closed', lostAt: isLoss ? now : proof.lostAt }))
     }
-    // An address is no identity. So a node that is up is first asked whether it lives.
+    // Two living nodes can have the same address, on different hosts. So this is only noted, and a dial decides whether the node is dead.
     case 'addressTaken':
       return to(withProof(member, { addressTakenAt: now }))
     case 'addressAnnounced': {
@@ -48,7 +48,7 @@ export function weighProof(member: Member, evidence: Clue, now: number, around: 
       const checked = withDoubt(member, { checkedAt: { ...doubt.checkedAt, place: now } })
       return to(withProof(checked, { addressTakenAt: now }), DIAL_CONFLICT)
     }
-    // A dial would only reach this node itself.
+    // A dial would only reach this node itself, so its result `replaced` is taken without dialling.
     case 'atOurAddress':
       return weighDial(withProof(member, { addressTakenAt: now }), 'replaced', 'conflict', now, around)
     case 'contradicted':
@@ -79,7 +79,8 @@ const GROUNDS: Readonly<Record<string, (member: Member, found: Finding) => boole
     proof.lostAt !== undefined,
   'it answers nobody, and another node has announced its addresses': (member) =>
     answersNobody(member) && isAddressTaken(member),
-  // That is a process that hangs and is then killed. A path that has always led nowhere shows nothing.
+  // A process that hangs and is then killed: dials time out first, and are refused afterwards. If they were always refused, as by a firewall,
+  // one more refusal shows nothing.
   'it answers nobody, and its dials have timed out until now': (member) =>
     answersNobody(member) &&
     hasTimedOut(member) &&
@@ -103,7 +104,7 @@ function weighDial(was: Member, found: Finding, purpose: Purpose, now: number, a
   if (verdict === 'alive' || (purpose !== 'transport' && purpose !== 'conflict'))
     return followDial(member, verdict, purpose, now, around)
   if (link !== 'closed') return isNews ? beginSearch(member, 'late', now, around) : to(member)
-  // Refusals come fast and often, so only the first one after a connection counts.
+  // Redials are refused quickly and often. Clearing `link` lets only the first refusal after the connection closed begin a search.
   return beginSearch(isAbsent ? withProof(member, { link: undefined }) : member, 'disconnected', now, around)
 }
 
@@ -119,7 +120,7 @@ function followDial(
   if (purpose === 'return') return considerDial(member, verdict === 'alive', now, around)
   if (verdict === 'alive') return trust(endSearch(member))
   if (typeof purpose === 'object') return continueSearch(member, purpose, now, around)
-  // It was heard while the dial ran. The hint of a search would make the others dial and search again, without end.
+  // No search if the node was heard while the dial ran. The hint of that search would make the others dial and search again, without end.
   const hintedAt = member.doubt.checkedAt?.[purpose] ?? Infinity
   if (member.lastBeat.heardAt > hintedAt + around.limits.probeTimeoutMs) return to(member)
   return beginSearch(member, purpose === 'late' ? 'late' : 'silent', now, around)
@@ -128,10 +129,11 @@ function followDial(
 function die(member: Member, found: Absence, now: number, around: Surroundings): Step {
   const { life, status } = member
   if (life.is === 'dead') return to(member)
-  // A beat on its way may be later than the first refusal of a firewall. It must be later than the proof.
+  // `absence.since` moves to now. A firewall may have refused dials long before the death, and a delayed beat from that time must not count
+  // as a sign that the node has outlived this refusal (see `beatDisproves`).
   const proven = withProof(member, { absence: { found, since: now } })
   const dead = become(proven, { is: 'dead', reason: found, since: now })
-  // It may live on another host with the same address.
+  // A new node may live on another host that has the same address as the one that was dialled. So it is asked by gossip.
   if (status === 'joining') return challenge(dead, false, now, around)
   if (status !== 'up') return to(dead, ...reportDeath(member, found))
   if (isLarge(around.counts) && !isOrWasNeighbour(member, around)) return to(dead, down(found))
@@ -173,7 +175,7 @@ export const messageDisproves = (member: Member, around: Surroundings): Member =
 /** A new beat of the member has just arrived. `isDirect`: from the member itself. */
 export function beatDisproves(was: Member, isDirect: boolean, around: Surroundings): Member {
   const { absence, lostAt } = was.proof
-  // No message is on its way for so long.
+  // No message is on its way for a whole down period, so the beat was made after this time.
   const madeAfter = was.lastBeat.heardAt - around.limits.downPeriodMs
   const member = absence && madeAfter > absence.since ? ignoreFinding(was) : was
   // Without a connection, the message may have waited here since before the node died.
@@ -181,7 +183,7 @@ export function beatDisproves(was: Member, isDirect: boolean, around: Surroundin
   return endLoss(isFresh ? clearLoss(member) : member, around)
 }
 
-/** A sign of life ends a loss, unless it comes so soon that it may be from before it. */
+/** A sign of life clears `lostAt`. One within `probeTimeoutMs` does not, because it may have been sent before the connection was lost. */
 function endLoss(member: Member, { limits }: Surroundings): Member {
   const isOver = member.lastBeat.heardAt > (member.proof.lostAt ?? Infinity) + limits.probeTimeoutMs
   return isOver ? withProof(member, { lostAt: undefined }) : member
@@ -196,7 +198,7 @@ export const checkFirewall = ({ node, status, proof }: Member, around: Surroundi
     ? [{ do: 'dial', mode: 'port', purpose: 'firewall' }]
     : []
 
-/** After a refusal, it tries them once in each down period, because the firewall may be gone. */
+/** After a refusal, this node dials the neighbour again once in each down period, because the firewall may be gone. */
 export function recheckFirewall(member: Member, now: number, { limits }: Surroundings): Step {
   if (now - (member.proof.firewallCheckedAt ?? now) < limits.downPeriodMs) return to(member)
   return to(withProof(member, { firewallCheckedAt: now }), {
@@ -213,7 +215,8 @@ function weighFirewallCheck(member: Member, found: Finding, now: number): Member
       absence: ignoredFindings.includes(found) ? absence : { found, since: now },
       firewallCheckedAt: now,
     })
-  // A dial can time out before its refusal is read, and a firewall may drop some packets instead of rejecting them.
+  // A time-out (`unknown`) does not show that the firewall is gone. A dial can time out before its refusal is read, and a firewall may drop
+  // some packets instead of rejecting them.
   if (firewallCheckedAt === undefined || found === 'unknown') return member
   return withProof(member, {
     firewallCheckedAt: undefined,

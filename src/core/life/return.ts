@@ -127,7 +127,8 @@ function considerOffer(member: Member, via: NodeId, now: number, around: Surroun
   if (status === 'up') return to(member)
   if (life.is === 'returning' && life.syncWith === node) {
     if (via === node) return to(become(member, { ...life, syncWith: undefined }), { do: 'admit' })
-    // What answered may be a later process with the same id, of which `via` does not know yet. Only its own head shows that.
+    // The process that accepted the dial may be a later one with the same id, which `via` does not know yet. So the offer of `via` is not
+    // enough: only a head from the node itself shows its incarnation.
     const { reason, since } = life
     return around.isNeighbour(node)
       ? pingMeanwhile(member, via, now, around)

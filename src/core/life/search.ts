@@ -31,16 +31,19 @@ import { suspect, trust } from './suspicion.ts'
 // After a network split, each node misses many others. To ask about each of them would cost the square of their number. So the
 // searches then send no pings and no hints.
 
-/** What others say causes one dial of each kind in this time, ms. Anybody can say it. */
+/** Hints of one kind, or announcements of its addresses, cause at most one dial to a node in this time, ms. Anybody can send them. */
 export const CHECK_INTERVAL_MS = 5_000
 /** A hint is not repeated within this time, ms. */
 export const HINT_INTERVAL_MS = 5_000
-/** The dials after a hint are spread over this time for each node that is up, ms. */
+/** The dials after a hint are spread at random over this time multiplied by the number of nodes that are up, ms. */
 const SPREAD_MS: Record<HintKind, number> = { lost: 0.1, silent: 0.1, late: 0.5 }
 const MAX_SPREAD_NODES = 400
 /** A search dials after 1, 2, 4, … probe periods, and then always after this many. */
 const MAX_PAUSE_PERIODS = 8
-/** A node holds back an answer for at most its `probeTimeoutMs`, which it does not tell. That of every profile is shorter than this, ms. */
+/**
+ * A node may delay its answer to a hint by up to its `probeTimeoutMs`, which other nodes do not know. This bound is above the value of
+ * every profile, ms.
+ */
 const MAX_HELD_MS = 5_000
 
 export const DIAL_CONFLICT: Effect = { do: 'dial', mode: 'queued', purpose: 'conflict' }
@@ -56,7 +59,7 @@ export function weighSearch(member: Member, evidence: Alarm, now: number, around
       return checkHint(member, evidence.kind, now, around)
     case 'markedDead':
       return checkHint(member, 'lost', now, around)
-    // A large cluster has some slow node at most times. There, the hint comes only with the last probe.
+    // In a large cluster, some node is slow at most times. So there the hint is sent only with the last probe before a suspicion.
     case 'answersLate':
       return isLarge(around.counts) || around.hints.areAsksFrequent
         ? to(member)
@@ -65,7 +68,8 @@ export function weighSearch(member: Member, evidence: Alarm, now: number, around
       if (lastBeat.heardAt > evidence.unlessHeardAfter || !isMissing(member, around)) return to(member)
       if (evidence.kind === 'silent' && !isWorthDialling(member, around))
         return beginSearch(member, 'silent', now, around)
-      // Not queued, because other hints must not hide a death. The transport limits dials of unproven addresses.
+      // The dial is not queued, or the dials for other hints could delay the proof of a death. The transport limits dials of unproven
+      // addresses.
       return to(member, { do: 'dial', mode: 'port', purpose: evidence.kind })
     case 'lastProbe':
     case 'unanswered':
@@ -108,19 +112,20 @@ function checkHint(was: Member, kind: HintKind, now: number, around: Surrounding
   const { checkedAt } = member.doubt
   const lastAt = checkedAt?.[kind] ?? now - CHECK_INTERVAL_MS
   if (around.isNeighbour(member.node)) return to(member, { do: 'probe' })
-  // If a late node hangs, its neighbours soon send a hint of another kind.
+  // Where `late` hints are common, they cause no dial. If the node really hangs, its neighbours soon send a `silent` one.
   if (lastAt > now || (kind === 'late' && (isLarge(around.counts) || around.hints.areAsksFrequent)))
     return to(member)
-  // The last hint may have been a lie, and this one may be true. So the dial is late, but not left out.
+  // Within `CHECK_INTERVAL_MS` of the last dial, this one is delayed and not dropped. The last hint may have been false, and this one true.
   const ms = Math.max(0, lastAt + CHECK_INTERVAL_MS - now)
   const spreadMs = SPREAD_MS[kind] * Math.min(MAX_SPREAD_NODES, around.counts.up)
-  // A beat that arrives soon may be from before a death. For a late node, even one just before the hint is enough.
+  // The dial is cancelled if the node is heard after this time. After a `silent` or `lost` hint, a beat that arrives soon may be from before
+  // the death, so it does not count. After a `late` hint, even a beat from just before the hint is enough.
   const unlessHeardAfter = now + (kind === 'late' ? -1 : 1) * around.limits.probeTimeoutMs
   const wait: Effect = { do: 'wait', ms, spreadMs, next: { is: 'checkDue', kind, unlessHeardAfter } }
   return to(withDoubt(member, { checkedAt: { ...checkedAt, [kind]: now + ms } }), wait)
 }
 
-/** All nodes search for a hinted one. In a large cluster, only its former neighbours may connect to it. The others check its port. */
+/** All nodes search for a node that a hint names. In a large cluster, only its former neighbours may connect to it. The others check its port. */
 const mayConnect = ({ proof }: Member, { counts }: Surroundings): boolean =>
   proof.link === 'closed' || mayConnectToAll(counts)
 
@@ -134,7 +139,8 @@ export function beginSearch(member: Member, cause: Search['cause'], now: number,
   if (!isMissing(member, around) || (running && member.lastBeat.heardAt < running.since)) return to(member)
   const search: Search = { is: 'pinging', cause, since: now, round: 0 }
   if (cause !== 'disconnected') return listen(member, search, now, around)
-  // If this node has hung up itself, its probes have already done what a search would do.
+  // Without `lostAt`, this node has closed the connection itself, or it timed out. Its probes have then done what a search would do, and ages
+  // will tell when the node is back.
   return member.proof.lostAt === undefined && around.ages.cover(member.node)
     ? to(member)
     : ping(member, search)
@@ -166,10 +172,10 @@ export function continueSearch(member: Member, search: Search, now: number, arou
 }
 
 function hintsOf({ cause, since }: Search, around: Surroundings): Effect[] {
-  // Hints from the time when it was connected do not count.
+  // `since`: only a hint of another node from after the start of the search replaces this one. Earlier ones are from before the loss.
   if (cause === 'disconnected') return [{ do: 'hint', kind: 'silent', since }]
   if (isLarge(around.counts)) return []
-  // This node may only have missed the answer of a late one. That is no reason to call it silent.
+  // After a `late` hint, this node may only have missed the answer. So it asks again, and does not call the node silent.
   if (cause === 'late') return [lateHint(around.limits.probeTimeoutMs)]
   return [{ do: 'hint', kind: 'silent' }]
 }
@@ -202,7 +208,10 @@ function endRound(member: Member, search: Search, now: number, around: Surroundi
   )
 }
 
-/** A node that has just sent a beat may hold back its answer. With other options than this node, it may do so for longer than a round. */
+/**
+ * A node that has just sent a beat may delay its answer to a hint. If its options differ from those of this node, the delay can be longer
+ * than a round of the search, so it is not suspected yet.
+ */
 function mayStillAnswer({ downPeriodMs, lastBeat }: Member, now: number, around: Surroundings): boolean {
   if (downPeriodMs === undefined || downPeriodMs === around.limits.downPeriodMs) return false
   const heldMs = Math.min(MAX_HELD_MS, OF_DOWN_PERIOD.step * downPeriodMs)

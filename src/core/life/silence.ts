@@ -44,7 +44,8 @@ function passTime(member: Member, now: number, around: Surroundings): Step {
     return ranTo >= repeatQuestionAt(member) ? challenge(member, true, now, around) : to(member)
   if (ranTo > downAt) return to(become(member, { is: 'down', reason: 'silent', since: now }), down('silent'))
   const isSilent = ranTo > suspectAt
-  // Ages take some time to arrive. So one from shortly before this moment also ends the suspicion.
+  // The suspicion is dated back by one exchange of ages. An age that is still on its way may show that the node lived shortly before now, and
+  // that must end the suspicion too.
   const judged = isSilent
     ? suspect(member, 'unreachable', now - OF_DOWN_PERIOD.exchange * periodMs)
     : to(member)
@@ -74,7 +75,8 @@ function hearBeat(was: Member, sign: SignOfLife, now: number, around: Surroundin
   const member = beatDisproves({ ...was, lastBeat }, sign.direct, around)
   // A forwarded beat may be from before the node stopped answering.
   const isAnswer = life.is === 'suspected' && sign.heardAt > life.since + around.limits.probeTimeoutMs
-  // A search accepts any beat after the last hint. In a large cluster, its next round or the next beat may be many seconds away.
+  // A search accepts any beat after the last hint as an answer. In a large cluster, its next round or the next beat may be many seconds away,
+  // so such a beat ends the suspicion right here.
   const endsSearch =
     isLarge(around.counts) && !around.isNeighbour(node) && sign.heardAt >= around.hints.lastAt(node)
   return (sign.direct || isAnswer || endsSearch) && !isTooOld(member, now, around)

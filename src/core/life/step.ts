@@ -56,7 +56,7 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
       return chain(weighReturn(member, evidence, now, around), (next) =>
         next === member ? to(next) : to(next, ...checkFirewall(next, around)),
       )
-    // A limit says nothing about the life of a node, but lookups avoid it in the same way.
+    // A node that exceeds a limit has not failed. It is suspected all the same, so that lookups avoid it.
     case 'flooding':
       return suspect(member, 'flooding', now)
     case 'withinLimits':

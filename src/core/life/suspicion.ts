@@ -7,7 +7,7 @@ export function suspect(member: Member, why: SuspicionReason, since: number): St
   return to(suspected, { do: 'emit', event: 'suspected', reason: why })
 }
 
-/** An answer ends every suspicion but that of flooding. */
+/** Ends a suspicion. An answer does not end one for `flooding`: only a call with `ofFlooding` does, and that ends no other. */
 export function trust(member: Member, ofFlooding = false): Step {
   const { life } = member
   if (life.is !== 'suspected' || (life.why === 'flooding') !== ofFlooding) return to(member)

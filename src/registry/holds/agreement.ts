@@ -17,10 +17,10 @@ export interface AgreementParts
 
 /** The instances of a service on nodes that are up. */
 export interface Instances {
-  /** All that have one, in any state. */
+  /** The nodes that have an instance, in any state. */
   readonly nodes: ReadonlySet<NodeId>
   readonly map: KeyMap
-  /** Of the ready nodes. */
+  /** The placement of each node that has a ready instance. */
   readonly placements: ReadonlyMap<NodeId, string>
   readonly ownLevers: readonly OwnLever[]
   /** The refs of the instances of this node that are within their `observeMs`. */
@@ -29,9 +29,9 @@ export interface Instances {
 
 /** What keeps a key from being taken. The numbers are those of the rules of `Agreement`. */
 export type Awaited =
-  /** 1. It ends by itself. */
+  /** Rule 1: this node is not yet sure that it knows all instances. That wait ends by itself. */
   | { readonly is: 'first answers' }
-  /** 2: this node knows an instance that is unknown here. 3 and 4: it has not answered. */
+  /** `news` (rule 2): `node` knows an instance that is unknown here. `answer` (rules 3 and 4): `node` is a rival. */
   | { readonly is: 'news' | 'answer'; readonly node: NodeId }
 
 /** Whether this node may take the free keys that the hash gives it. */
@@ -42,7 +42,10 @@ export type Gate =
 
 const FIRST_ANSWERS: Awaited = { is: 'first answers' }
 
-/** At the start of an epoch, every rival delays all keys for so long. One that has not answered by then may hang, ms. */
+/**
+ * For this long after an epoch begins, this node takes no key while it has any rival, so that the rivals can update their rosters, ms. One
+ * that has not done so by then may hang. So it then delays only the keys that it could have taken (rule 3).
+ */
 const ANSWER_MS = 200
 
 /**
@@ -55,9 +58,9 @@ const ANSWER_MS = 200
  * 1. until this node is sure that it knows all instances: a node that is sure has listed it, or it has heard from all nodes.
  *    Once it has been sure, an exchange with its neighbours is enough
  * 2. while a roster that lists this node has a stamp that is unknown here
- * 3. while a rival could have taken it, because no instance in the roster of that rival comes before it for this key
- * 4. until half of the nodes agree. This node may be cut off, and the others may have changed too. After half of the down period,
- *    `Majority` decides that
+ * 3. while a rival could have taken it: among that rival and the nodes in its roster, the hash gives the key to the rival
+ * 4. until half of the nodes agree. This node may be behind a new split, and nodes on the other side may have changed their placements
+ *    too. After half of the down period this wait ends, because `Majority` then knows whether this node is on the smaller side
  */
 export class Agreement {
   /** `awaited` gives the same answers for as long as this stays equal. */
@@ -76,12 +79,12 @@ export class Agreement {
   #epochWallMs = 0
   #isSure = false
   #wasSure = false
-  /** The one question to all nodes. */
+  /** The wait until all nodes have been heard (rule 1). It runs only once, and later epochs share it. */
   #asked: Promise<void> | undefined
   /** Whether half of the nodes that take keys have agreed at some time in this epoch. */
   #hasHalf = false
   #published: Roster | undefined
-  /** The present stamps, and past ones that a roster still has. */
+  /** The stamps that are known here (rule 2): the present ones, and past ones that some roster still lists. */
   #known = new Set<string>()
   #rivals: readonly { readonly node: NodeId; readonly couldTake: (key: string) => boolean }[] = []
 
@@ -128,7 +131,8 @@ export class Agreement {
       const roster = rosters.get(node)
       const list = roster && listOf(roster)
       const knowsThis = own !== undefined && list?.has(own) === true
-      // A node that was out may have begun to take keys behind a new split, where it still sees this one as out too.
+      // A roster that says `out` may be outdated: behind a new split, its node may have begun to take keys, and still see this one as out. So
+      // that node stays a rival until its roster has the stamp of this one, or until `voteAt`.
       const staysOut = roster?.state === 'out' && (knowsThis || now >= voteAt)
       if (knowsThis && list.has(stamps.get(node) ?? '')) {
         agreeing++
@@ -142,7 +146,8 @@ export class Agreement {
 
     const lists = [...sets.values()]
     const past = takesKeys ? [...this.#known].filter((stamp) => lists.some((list) => list.has(stamp))) : []
-    // A full node may have dropped the roster of an instance that is known here.
+    // A full node may have dropped the roster of another node, and then lists that node with the epoch 0. Such a stamp counts as known, or
+    // rule 2 would delay all keys.
     const withoutRoster = placements.values().map((text) => stampOf(text))
     this.#known = new Set([...stamps.values(), ...withoutRoster, ...past])
     const news = lists.find((list) => list.has(own ?? '') && !list.isSubsetOf(this.#known))
@@ -183,7 +188,7 @@ export class Agreement {
     })
   }
 
-  /** The keys as a rival may see them. */
+  /** Where the hash sends each key among the instances that a rival is known to see. Under a `shift`, only its own instances count. */
   #mapOf(rival: NodeId, { map }: Instances, isListed: (node: NodeId) => boolean): KeyMap {
     const ready = [...map.ready.values()]
     const isShift = ready.some(isShifted)
@@ -217,7 +222,7 @@ export class Agreement {
       )
   }
 
-  /** Other nodes wait for it, so it is sent at once. */
+  /** Other nodes wait for the roster before they take keys, so it is sent at once. */
   #publish(roster: Roster): void {
     const { tracker } = this.#parts
     const before = this.#published

@@ -36,7 +36,7 @@ export interface EligibilityParts extends AgreementParts, Pick<RegistryNode, 'kn
  */
 export type Obstacle = 'paused' | 'behind' | 'minority' | 'partial'
 
-/** All that decides about a key. The waiting requests are looked at again only when it changes. */
+/** All that decides whether a key is taken or moved. The waiting requests are looked at again only when it changes. */
 interface Situation
   extends
     Pick<Eligibility, 'obstacle' | 'ownStates'>,
@@ -50,10 +50,13 @@ interface Situation
   readonly takers: ReadonlyMap<NodeId, readonly number[]>
 }
 
-/** Only the end of the obstacle `behind` has an event. The others, and the room for a write, are checked this often, ms. */
+/**
+ * An event tells when the obstacle `behind` ends. During any other obstacle, or after a failed write of the roster, this node checks again
+ * at this interval, ms.
+ */
 const POLL_MS = 100
 
-/** Where this node stands among the nodes of one service: which keys are its own, and whether it may take them. */
+/** Which keys of one service the hash gives to this node, and whether it may take them at present. */
 export class Eligibility {
   readonly agreement: Agreement
   obstacle: Obstacle | undefined
@@ -69,13 +72,13 @@ export class Eligibility {
   /** The nodes to which a key may move. */
   #takers: ReadonlySet<NodeId> = new Set()
   #longPauses: number
-  /** A node that nobody knows cannot go down. */
+  /** Whether another node was up at the last review. If none was, a long pause ends no holds, because nobody could take the keys. */
   #hadPeers = false
-  /** The levers in the rosters from which it was read. */
+  /** The levers that the rosters listed when `#instances` was read. If they change, it must be read again. */
   #levers: ReadonlyMap<NodeId, Roster['levers']> = new Map()
   /** Undefined: the next review counts as a change. */
   #situation: Situation | undefined
-  /** From then on, this node is on the smaller side unless it has heard more. */
+  /** From this time on, this node is on the smaller side, unless it has heard other nodes again by then. */
   #heardUntil = Infinity
   #dueAt = Infinity
   #timer: Timer | undefined
@@ -101,7 +104,8 @@ export class Eligibility {
    */
   review(rereads: boolean): boolean {
     const { tracker, clock, majority, knowledge } = this.#parts
-    // What arrives after a long pause may be old. It does not show that the others have waited for this node.
+    // A long pause ends the holds even if other nodes are heard right after it. Their messages may have waited during the pause, so they do
+    // not show that this node has stayed up there.
     const wasPaused = this.#wasPaused
     this.#longPauses = knowledge.state.longPauses
     this.#hadPeers = tracker.count(NODE_TOPIC) > 1
@@ -146,7 +150,7 @@ export class Eligibility {
     )
   }
 
-  /** After a pause, the program may ask for a key before any timer has fired. */
+  /** After a pause, the program may ask for a key before any timer has fired. This blocks all keys until the next review. */
   noticePause(): void {
     const { knowledge, clock } = this.#parts
     const isOutdated = knowledge.state.longPauses !== this.#longPauses || this.loss !== undefined
@@ -156,7 +160,7 @@ export class Eligibility {
     this.#reviewAt(Math.min(this.#dueAt, clock.now()))
   }
 
-  /** Why the holds must end, also if no timer has told that yet. Undefined: they need not. */
+  /** Why the holds must end, even if the timer that would notice has not fired yet. Undefined: they need not. */
   get loss(): 'paused' | 'minority' | undefined {
     const { clock, majority } = this.#parts
     if (this.obstacle === 'paused' || this.#wasPaused) return 'paused'

@@ -57,7 +57,7 @@ export class Holds implements Observer {
     return this.#services.values().some(({ hasOpen }) => hasOpen)
   }
 
-  /** Call it after the line has begun to listen, so that `authorize` has judged each instance first. */
+  /** Call it after the line of stages has begun to listen for diffs, so that `authorize` has judged each instance first. */
   start(): void {
     const { tracker, majority, knowledge, afterEvents } = this.#parts
     const reviewAll = (): void => this.#services.forEach((service) => service.review(true))

@@ -39,7 +39,8 @@ export class LongWaits {
     if (cause === before?.cause) return
     if (cause === undefined) this.#byKey.delete(key)
     else {
-      // After a line in the log, the next cause may be that of a handover, which ends in a moment.
+      // A new cause keeps the deadline. But if the wait was logged already, the new cause gets the full time again, because it may be only a
+      // handover that ends in a moment.
       const dueAt = Math.min(before?.dueAt ?? Infinity, this.#parts.clock.now() + LONG_MS)
       this.#byKey.set(key, { key, cause, dueAt })
       this.#timer ??= this.#logIn(LONG_MS)

@@ -8,12 +8,15 @@ import { allClaims } from '../state/claims.ts'
 import type { OwnHold } from './own-hold.ts'
 import type { Eligibility } from './eligibility.ts'
 
-/** Each move costs the holder a save, and the next one a load. So the releases set the pace. */
+/**
+ * The most holds that are told to move and not released yet. Each move makes the old holder save its state, and the new one load it. So
+ * further holds are told only as these are released.
+ */
 const MAX_OPEN = 32
-/** What an instance within its `observeMs` gets of its share of the keys. */
+/** An instance within its `observeMs` gets only a sample of the keys that the hash gives it: about a quarter, and at least 3. */
 const SAMPLE = { share: 1 / 4, leastKeys: 3, seed: 0x51ed270b }
 
-/** From 0 to 1. The keys with the lowest points form the sample, so all holders choose the same ones. */
+/** A second hash of a key, from 0 to 1. The keys with the lowest points form the sample, so all holders choose the same ones. */
 const pointOf = (key: string): number => hashText(key, SAMPLE.seed) / 2 ** 32
 
 type MovesParts = Pick<RegistryNode, 'tracker' | 'clock' | 'afterEvents'>
@@ -34,8 +37,8 @@ export class Moves {
   /** These may have to move. Each is checked when its turn has come. */
   #waiting = new Set<OwnHold>()
   /**
-   * The highest point in the sample of each instance, by its id. It is found once. Keys that have moved may be free by now, and
-   * others must not follow in their place.
+   * The highest point in the sample of each instance, by its id. It is computed only once: a key that has moved may be released and lose
+   * its claim, and a new computation would then move another key in its place.
    */
   readonly #samples = new Map<string, number>()
   #timer: Timer | undefined
@@ -70,7 +73,10 @@ export class Moves {
     this.#timer?.cancel()
   }
 
-  /** In a later turn, so that holders that release at once do not block the process with all their keys. */
+  /**
+   * Continues in a later turn of the event loop. If holders release at once, all keys would otherwise move in one turn, and block the
+   * process.
+   */
   #goOnSoon(): void {
     const { clock, afterEvents } = this.#parts
     const goOn = (): void => afterEvents(() => this.#goOn())

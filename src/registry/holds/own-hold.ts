@@ -8,10 +8,10 @@ export interface Notice {
   readonly at: number
 }
 
-/** The service of a hold. */
+/** What a hold needs from its `ServiceHolds`. */
 export interface HoldHost {
   readonly release: (hold: OwnHold) => void
-  /** Aborts the hold if a timer that is overdue would. */
+  /** Aborts the hold if this node has lost its keys, but the timer that would notice has not fired yet, as just after a pause. */
   readonly check: (hold: OwnHold) => void
 }
 
@@ -26,7 +26,7 @@ export class OwnHold implements Hold {
   isMarked = false
   readonly #host: HoldHost
   #notice: Notice | undefined
-  /** It is made on demand, because that takes longer than taking a key. */
+  /** Made on demand, because creating an `AbortController` takes longer than taking a key. */
   #controller: AbortController | undefined
 
   constructor(key: string, ref: number, isMovable: boolean, host: HoldHost) {
@@ -41,7 +41,7 @@ export class OwnHold implements Hold {
     if (this.#notice === undefined) this.#host.check(this)
     if (this.#controller === undefined) {
       this.#controller = new AbortController()
-      // Each client of a document may listen.
+      // Many listeners are normal, for example one for each client of a held document.
       setMaxListeners(0, this.#controller.signal)
       if (this.#notice !== undefined) this.#controller.abort(this.#notice.reason)
     }

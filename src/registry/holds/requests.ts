@@ -6,7 +6,10 @@ import type { Hold } from '../api/holds.ts'
 import type { RegistryNode } from '../api/node.ts'
 import type { LongWaits } from './long-waits.ts'
 
-/** A caller may hear of a drain or a death before this node does. So a request is refused only after this time, ms. */
+/**
+ * A request without `wait` for a key that belongs elsewhere is refused only after this time, ms. The caller may have heard of a drain or a
+ * death before this node, and the key may be about to belong here.
+ */
 const NEWS_MS = 500
 
 const IN_LINE = 'this process holds it already. Let all users of a key share one hold, and release it'
@@ -24,7 +27,7 @@ export interface Request {
 /** What becomes of a request for a key in this moment. `cause` is for the log of a long wait. A wait without one is normal. */
 export type Verdict =
   | { readonly is: 'granted'; readonly hold: Hold }
-  /** The key belongs here, or this node cannot know yet. */
+  /** The hash gives the key to this node, but it may not take it yet. Or this node is behind, and cannot know where the key belongs. */
   | { readonly is: 'pending'; readonly cause: string }
   /** This process holds the key. */
   | { readonly is: 'in line' }
@@ -102,7 +105,7 @@ export class Requests {
 
   #note(key: string, verdict: Verdict): void {
     const [first] = this.#byKey.get(key) ?? []
-    // A line that moves is no long wait.
+    // Each grant restarts the time of the wait, so that a queue for a key is not logged while it advances.
     if (verdict.is === 'granted' || first === undefined) this.#longWaits.note(key, undefined)
     if (first === undefined) return
     const inLine = first.wait ? undefined : IN_LINE

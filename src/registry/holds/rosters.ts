@@ -9,7 +9,7 @@ import type { KeyMap } from './key-map.ts'
 
 /** What a node tells the other nodes of a service that uses holds. `Agreement` has the rules. */
 export type Roster = {
-  /** Its epoch. It rises whenever the share of this node in the keys changes. */
+  /** The number of the node's epoch. It rises when its placement changes, and when it stops or resumes taking keys. */
   readonly spell: number
   /** `out`: it takes no keys. `new`: it may not know of all other instances yet. */
   readonly state: 'out' | 'new' | 'sure'
@@ -18,13 +18,13 @@ export type Roster = {
   readonly levers: readonly OwnLever[]
   /** The refs of its instances that are within their `observeMs`. Missing if there are none. */
   readonly observed?: readonly number[]
-  /** When the epoch began, ms since the epoch. */
+  /** When the epoch began, ms since 1970. */
   readonly since?: number
 }
 
 /**
  * A lever for the whole cluster that a node applies to some of its own instances. Nodes may disagree about levers, for example if one
- * cannot reach the administrator. So for holds, only the word of the instance's node counts.
+ * cannot reach the administrator. So for holds, an instance has only the levers that its own node lists.
  */
 export type OwnLever = Pick<LeverMark, 'id' | 'kind' | 'shift'> & { readonly refs: readonly number[] }
 
@@ -55,7 +55,7 @@ const isRoster = (meta: unknown): meta is Roster =>
   Array.isArray(meta['observed'] ?? []) &&
   typeof (meta['since'] ?? 0) === 'number'
 
-/** By node. A state of a later version counts as `new`. */
+/** The valid rosters, by node. A `state` that only a later release knows counts as `new`. */
 export const readRosters = (entries: readonly Entry<Json>[]): Map<NodeId, Roster> =>
   new Map(entries.flatMap(({ node, meta }) => (isRoster(meta) ? [[node, meta]] : [])))
 

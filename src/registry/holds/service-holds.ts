@@ -90,7 +90,8 @@ export class ServiceHolds implements Participant {
         why,
       )
     }
-    // An instance that is ready again must not get the calls for the holds that it was told to end.
+    // An instance that is ready again must not get the calls for holds that were told to end. Their claims were not marked while it was not
+    // ready, so they are marked here.
     if (!before.isSupersetOf(refs)) for (const hold of this.holds) this.#markIfEnding(hold)
     this.requests.reviewAll()
     this.#moves.reviewSoon()
@@ -128,7 +129,7 @@ export class ServiceHolds implements Participant {
     return this.#holds.size === 0 ? Promise.resolve() : (this.#idle ??= Promise.withResolvers()).promise
   }
 
-  /** Their claims end when the node leaves. */
+  /** Stops waiting for the releases, and forgets the open holds. Their claims end when the node leaves. */
   cut(): Lost {
     const holds = this.#holds.size
     this.#holds.clear()
@@ -149,7 +150,7 @@ export class ServiceHolds implements Participant {
     const { obstacle, map, failure, agreement } = this.#eligibility
     if (obstacle === 'paused' || obstacle === 'behind') return { is: 'pending', cause: OBSTACLES.behind }
     if (obstacle === 'partial') return elsewhere(OBSTACLES.partial, OBSTACLES.partial)
-    // `Majority` logs this one.
+    // No `cause` for the log of long waits, because `Majority` logs this obstacle itself.
     if (obstacle === 'minority')
       return { is: 'elsewhere', error: () => notOwner(this.name, key, this.#reasons.ofObstacle(obstacle)) }
 
@@ -186,7 +187,7 @@ export class ServiceHolds implements Participant {
     return { is: 'granted', hold }
   }
 
-  /** Whether its holder was not told to end. */
+  /** Whether the instance of a claim is ready, and its holder was not told to end. */
   readonly #isWorking = ({ instance, isEnding }: Claim): boolean =>
     !isEnding && this.#eligibility.map.ready.has(instance)
 
@@ -215,7 +216,7 @@ export class ServiceHolds implements Participant {
   #abort(holds: readonly OwnHold[], why: string): void {
     const message = `release this key of ${printValue(this.name)}: ${why}`
     const notice = { reason: new RollcallError('ROLLCALL_NOT_OWNER', message), at: this.#parts.clock.now() }
-    // A listener may release its hold, and others too.
+    // An abort listener may release its own hold or other ones, so each hold is checked before and after its abort.
     const isOpen = (hold: OwnHold): boolean => this.#holds.get(hold.key) === hold
     for (const hold of holds) {
       if (!isOpen(hold) || hold.notice !== undefined) continue
@@ -225,8 +226,8 @@ export class ServiceHolds implements Participant {
   }
 
   /**
-   * The mark is sent at once, so that calls go to the next owner. The state of an instance that is not ready says the same for all
-   * its holds, and a stop would otherwise write each claim twice.
+   * Marks the claim of an aborted hold as `ending`, and sends that at once, so that calls go to the next owner. An instance that is not
+   * ready needs no marks, because its state says the same for all its holds. A stop would otherwise write each claim twice.
    */
   #markIfEnding(hold: OwnHold): void {
     const { tracker, flushSoon } = this.#parts
@@ -245,7 +246,7 @@ export class ServiceHolds implements Participant {
       )
       flushSoon()
     } catch {
-      // The node is full. The claim then acts as before, until its release.
+      // The write exceeds a limit of this node. The claim stays unmarked, so calls follow it until its release.
     }
   }
 

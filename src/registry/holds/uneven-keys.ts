@@ -34,7 +34,7 @@ function judge(parts: Parts, service: string, claims: readonly Claim[]): UnevenK
     const [held, share] = [byHolder.get(entry)?.length ?? 0, byOwner.get(entry) ?? []]
     const missing = share.filter(({ instance, since }) => instance !== id && since <= settledAt).length
     const roster = rosters.get(entry.node)
-    // An instance that is on trial gets only a sample on purpose.
+    // An instance within its `observeMs` gets only a sample of its keys on purpose.
     const isSettled =
       (roster?.since ?? entry.meta.registeredAt ?? 0) <= settledAt &&
       roster?.observed?.includes(entry.ref) !== true
