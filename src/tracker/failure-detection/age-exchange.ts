@@ -25,12 +25,15 @@ import { MissedBeats } from './missed-beats.ts'
 
 /** No member makes this node probe more often than the down period of the profile `local` does, ms. */
 const MIN_PERIOD_MS = 800
-/** Pings for news in one probe period, on a node without load. Twice as many may go out at once. */
+/** A node without load may send so many extra pings for fresh ages in one probe period. Twice as many may go out at once. */
 const EXTRA_PINGS = 16
-/** The usual age of a node falls by this part of the time that passes. */
+/** The usual age of a node (`usualMs`) falls by this part of the time that passes. So a past peak stops delaying its suspicion. */
 const FADING = 1 / 8
 
-/** What a neighbour has sent about a node. `isLater`: than the age that was known. `isNews`: that one was overdue. */
+/**
+ * What a neighbour has sent about a node. `isLater`: the node has lived later than was known here. `isNews`: the node was overdue here,
+ * and this age ends that, or is lower by more than an eighth of the down period.
+ */
 interface ReadRow {
   readonly livedAt: number
   readonly mark: number
@@ -59,7 +62,7 @@ export interface AgePorts {
  * when it gets news of an overdue node, it pings each neighbour to which it has sent the overdue age.
  */
 export class AgeExchange {
-  /** Members that were up and overdue at the last look. */
+  /** Number of members that were up and overdue at the last `#look`. */
   overdue = 0
   readonly #options: ResolvedTrackerOptions
   readonly #membership: Membership
@@ -74,7 +77,10 @@ export class AgeExchange {
   readonly #pinged = new Set<NodeId>()
   #own: { readonly incarnation: number; readonly tags: readonly number[]; isShared?: true } | undefined
   #periodMs: number
-  /** As a part of the period. After many deaths, nodes are suspected sooner, so their news must come sooner too. */
+  /**
+   * The age above which a node is overdue, as a part of the down period. It is lower after many deaths, because nodes are then suspected
+   * sooner, so fresh ages must arrive sooner too.
+   */
   #overdueAge: number = OF_DOWN_PERIOD.overdue
   #lookTimer: Timer | undefined
   #pingTimer: Timer | undefined
@@ -163,7 +169,7 @@ export class AgeExchange {
   /** Looks for overdue nodes: now, and then at least eight times in a down period while this node is active. */
   watch(): void {
     if (this.#lookTimer !== undefined || this.#isClosed) return
-    // News of a node that is almost overdue may have to cross several links before the node is suspected.
+    // If a node is almost overdue, look twice as often. Its fresh age may have to cross several links before the node is suspected.
     const isClose = this.#look(this.#options.clock.now()) > this.#overdueAge - OF_DOWN_PERIOD.step / 2
     if (!this.#isActive) return
     const again = (): void => {
@@ -213,7 +219,9 @@ export class AgeExchange {
     return row.life === 'up' && !this.#missed.has(row) ? beatMark(row.beat) : NO_MARK
   }
 
-  /** If that is good news of an overdue node, returns since when the node was overdue, and otherwise Infinity. */
+  /**
+   * Records an age that `peer` has sent. If it is a fresh age of an overdue node, returns when that node became overdue, otherwise Infinity.
+   */
   #take(row: Age, livedAt: number, mark: number, peer: NodeId, now: number): number {
     const { life, livedAt: before } = row
     const overdueMs = this.#overdueAge * this.#periodOf(row)
@@ -233,7 +241,7 @@ export class AgeExchange {
     return isNews ? before + overdueMs : Infinity
   }
 
-  /** Most rows change nothing but the age, and cost no step. */
+  /** Passes a row to `step` if it can change the state of the member. Most rows only refresh the age of a node that is up, and skip that. */
   #judge(row: Age, { livedAt, mark, peer, isLater, isNews }: ReadRow, now: number): void {
     const { member, life } = row
     const isActive = this.#isActive
@@ -261,7 +269,10 @@ export class AgeExchange {
     return Math.max(this.#periodMs, downPeriodMs)
   }
 
-  /** Returns the highest age of a trusted member, as a part of its period. */
+  /**
+   * Counts overdue members, asks for their ages, and updates `#periodMs`. Returns the highest age of a member that is not suspected, as a
+   * part of its down period.
+   */
   #look(now: number): number {
     const ownMs = this.#options.downPeriodMs
     let [shortestMs, secondMs, highest] = [ownMs, Infinity, 0]

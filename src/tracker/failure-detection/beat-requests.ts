@@ -7,7 +7,10 @@ import type { Broadcaster } from '../gossip/broadcaster.ts'
 import type { RepairQueue } from '../gossip/repair-queue.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 
-/** A beat request is open for this part of `downPeriodMs`. So a member cannot make the others send more and more beats. */
+/**
+ * A beat request stays open for this part of `downPeriodMs`. Further requests are usually ignored meanwhile, so that a member cannot make
+ * the others send more and more beats.
+ */
 const OPEN_FOR = 1 / 3
 /** The answers to a request are spread over this time for each known node, ms. So a node receives 500 beats a second. */
 const ANSWER_MS_PER_NODE = 2
@@ -52,7 +55,8 @@ export class BeatRequests {
   }
 
   receive(author: NodeId): void {
-    // A member that was cut off has missed the answers to the open request. A sync may have brought its beats since, but the hints remain.
+    // An author that was cut off has missed the answers to the open request, so it gets a new answer. A sync may have brought its
+    // beats since, so that it no longer looks silent. A recent hint about it then still shows that it was cut off.
     const isUnheard = (this.#membership.get(author)?.lastBeat.heardAt ?? Infinity) < this.#requestedAt
     const wasCutOff = isUnheard || this.#ports.lastHintAt(author) > this.#now - this.#options.downPeriodMs
     if (!this.isOpen || (wasCutOff && !this.areAnswersDue)) this.#answer()
@@ -75,7 +79,7 @@ export class BeatRequests {
     this.#openUntil = this.#now + OPEN_FOR * this.#options.downPeriodMs
     const { stretch } = this.#ports.load
     const withinMs = Math.min(this.#stepMs, ANSWER_MS_PER_NODE * this.#membership.size * stretch)
-    // The beats of all nodes on all paths would keep a slow cluster slow.
+    // Every node forwards an urgent beat to all its neighbours. If all nodes answered so under load, a slow cluster would stay slow.
     this.#ports.broadcaster.beatAtRandomWithin(withinMs, stretch < SLOW ? 'urgent' : 'plain')
   }
 }

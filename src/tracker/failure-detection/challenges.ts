@@ -11,7 +11,7 @@ import type { Broadcaster } from '../gossip/broadcaster.ts'
 import type { RepairQueue } from '../gossip/repair-queue.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 
-/** A beat repeats only so many different numbers, which keeps it short. */
+/** A beat repeats each challenge modulo this number, so that an answer takes only 4 bytes. */
 const NUMBERS = 2 ** 32
 /** Own challenges whose answers still count. The repair queue sends no more than this in one down period. */
 const REMEMBERED = 128
@@ -28,7 +28,7 @@ export interface ChallengePorts {
   readonly load: Load
   readonly queue: RepairQueue
   readonly broadcaster: Pick<Broadcaster, 'send' | 'answerChallenge'>
-  /** A beat request of this author needs a beat. */
+  /** The author has sent a beat request, which this node must answer with a beat. */
   readonly requested: (author: NodeId) => void
 }
 
@@ -60,8 +60,8 @@ export class Challenges {
   }
 
   /**
-   * How much longer than a probe the question to a returning node may take, ms. That node is busy with its handshakes. In a large
-   * cluster, all observers would give up together, and each would flood the cluster with a challenge.
+   * How much longer than for a probe this node waits for the answer of a returning node, ms. That node is busy with its handshakes. Without
+   * the extra time, all observers in a large cluster would give up together, and each would flood the cluster with a challenge.
    */
   get extraWaitMs(): number {
     const steps = isLarge(this.#membership.counts)
@@ -103,7 +103,7 @@ export class Challenges {
     queue.add({ kind: 'challenge', subject: `challenge ${node}`, delayMs: this.#collectMs(), send })
   }
 
-  /** Those that are asked for at the same moment make one message. */
+  /** Challenges all nodes with a beat request. Calls at the same moment share one message. */
   sendToAll(): void {
     const send = (): boolean => {
       this.#challengeAll()

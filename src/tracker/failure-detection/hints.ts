@@ -24,14 +24,18 @@ const NO_HINTS: LastHints = { at: -Infinity, accusedAt: -Infinity, lossAt: -Infi
 /** A random delay before a hint, ms. It saves some hints of neighbours that notice a failure together. */
 const DELAY = { perNodeMs: 2, maxMs: 100 }
 /**
- * Most neighbours tell of a death a moment later, and only if no hint has come. Then the first ones have died too, or the node lives, and a new firewall
- * refuses only this one's dials. If other nodes have just died, the hints queue up, so they wait for so many probe time-outs. The
- * neighbours that a hub has not listed always wait.
+ * Least and most delay of a _lost_ hint, in probe time-outs, for a neighbour that is not among the `FIRST_SPEAKERS`. It sends its hint only
+ * if none has come by then: the first ones may have died too, or the node lives, and a new firewall refuses only this neighbour's dials.
+ * - `listed`: only if another death was just reported, because the hints of the first ones may then be queued. Otherwise it waits a moment
+ * - `unlisted`: always, if the dead node is a hub that has not listed this neighbour
  */
 const LATER_SPEAKERS = { listed: { least: 1, most: 1.5 }, unlisted: { least: 2, most: 8 } }
-/** So many neighbours tell of a death at once. */
+/** The first so many in a dead node's list of neighbours send their _lost_ hints at once. */
 const FIRST_SPEAKERS = 2
-/** Where ages find every silence anyway, all nodes together send so many early hints of one kind in half a down period. */
+/**
+ * All nodes together send at most so many _late_ hints, and as many _silent_ ones, in half a down period. The limit applies only where ages
+ * reveal every silent node anyway, and not to the hint that asks a node just before it goes down.
+ */
 const EARLY_HINTS = 8
 /** So many hints about late nodes within `downPeriodMs` show a network that loses packets. */
 const FREQUENT_ASKS = 16
@@ -45,7 +49,7 @@ export interface HintPorts {
   readonly haveAges: (node: NodeId) => boolean
   readonly drawChallenge: () => number
   readonly publish: (hint: Hint) => void
-  /** Whether the node is a hub that leaves the hints about it to others of its neighbours. */
+  /** Whether the node is a hub whose list of neighbours leaves out this one. The listed neighbours then send the hints about it. */
   readonly isLeftToOthers: (node: NodeId) => boolean
   /** The place of this node among the neighbours of the node, from 0. */
   readonly rankAt: (node: NodeId) => number
@@ -53,7 +57,7 @@ export interface HintPorts {
 
 /**
  * Sends and remembers hints: "this node may be dead, check for yourself". Every hint floods the cluster. So in a large one only the
- * neighbours of a node speak, and each says only what the others have not heard yet.
+ * neighbours of a node report its failure, and none repeats what another has already reported.
  */
 export class Hints {
   readonly #options: ResolvedTrackerOptions
@@ -131,7 +135,10 @@ export class Hints {
     }
   }
 
-  /** Whether a hint of a node about itself answers a hint about its death that is not older than the loss of the node. */
+  /**
+   * Whether a node's hint about itself repeats the last challenge to it, and so shows that it lives. A challenge from before the node was
+   * lost does not count, because the node may have answered it and then died.
+   */
   isAnswer(hint: Hint): boolean {
     const member = this.#membership.get(hint.node)
     if (hint.challenge === undefined || member?.lastBeat.incarnation !== hint.incarnation) return false
@@ -157,12 +164,12 @@ export class Hints {
     })
   }
 
-  /** Asks a node for a beat, and its neighbours to probe it: it answers later than usual, or is not up here. */
+  /** Asks a node for a beat, and asks its neighbours to probe it. That node answers later than usual, or is not up here. */
   #late(node: NodeId, pauseMs: number): void {
     if (!this.#ports.isLeftToOthers(node)) this.#sendLate(node, pauseMs, true)
   }
 
-  /** Asks a node that is about to go down. */
+  /** Asks a node for a beat, because it is about to go down as silent. */
   #due(node: NodeId, pauseMs: number): void {
     // Only nodes that are not suspected count towards a beat request. Suspected ones are probably cut off, so the
     // request would not reach them, and it would block the request that is needed when the split heals.
@@ -236,7 +243,10 @@ export class Hints {
     return this.#maxDelayMs * this.#options.random.next()
   }
 
-  /** A hint since this time shows that the node does not answer. It need not answer one that closely follows its beat. */
+  /**
+   * If another hint has called the node silent or lost since this time, this node sends none. A hint right after the node's last beat does
+   * not count, because the node need not answer that one.
+   */
   #unansweredSince(node: NodeId): number {
     return Math.max(this.#now - HINT_INTERVAL_MS, this.#heardAt(node) + this.#options.probeTimeoutMs)
   }

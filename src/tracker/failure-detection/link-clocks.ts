@@ -20,16 +20,17 @@ interface Reading extends Pick<Timestamps, 'epoch' | 'clockMs'> {
 }
 
 /**
- * Dates the messages of neighbours, so that a late one makes no node look younger than it is.
+ * Finds the earliest time at which a neighbour can have sent a message. Ages count from that time, so a delayed message cannot make a
+ * dead node look recently alive.
  *
- * Each message has the clock of its sender. The receiver adds the time that passes from then on, and so knows the least that this
- * clock can show. It writes that into its own messages. Every delay makes the estimate earlier, and none makes it later.
+ * Each message has the clock of its sender. The receiver adds the time that passes from then on, and so knows the least that the sender's
+ * clock can show. It writes that estimate into its own messages. A delay can only make the estimate earlier, never later.
  *
- * That fails if a clock stops, as in a suspended machine: all that the node knew looks fresh when it wakes up. It notices the stop
- * when the clock of a peer has leapt ahead. It then begins a new epoch, in which earlier times do not count.
+ * That fails if the clock of this node stops, as in a suspended machine: after waking up, all its ages are too low. The node notices the
+ * stop when the clock of a peer has leapt ahead. It then begins a new epoch, in which earlier times do not count.
  *
- * Only a peer that knew the clock before the stop can show it. For the others there is the wall clock, which leaps at a stop too. But it
- * also leaps when somebody sets it. So its leap only keeps earlier times from those peers.
+ * Only a peer that knew this node before the stop can reveal it. The wall clock leaps after a stop too, but also when somebody sets it. So
+ * such a leap begins no epoch. It only keeps the ages from before the leap from being sent to new peers.
  */
 export class LinkClocks {
   readonly #options: Pick<ResolvedTrackerOptions, 'clock' | 'downPeriodMs'>
@@ -52,7 +53,7 @@ export class LinkClocks {
     this.#onNewEpoch = onNewEpoch
   }
 
-  /** An earlier time must not be passed on to the peer. */
+  /** The peer gets the age of a node only if that node has lived since this time. Older ages may be too low after a stop of the clock. */
   trustedSince(peer: NodeId): number {
     return Math.max(this.#epochAt, this.#readings.get(peer)?.leapAt ?? this.#leapAt)
   }
@@ -75,7 +76,7 @@ export class LinkClocks {
     const hasStopped = earliestAt > now + SHORT_STOP * this.#options.downPeriodMs
     const sentAt = hasStopped ? -Infinity : Math.min(now, earliestAt)
     const { downPeriodMs } = this.#options
-    // The allowance for drift grows with the age of a reading, and would hide a stop.
+    // An old reading cannot reveal a stop of the clock, because the allowance for drift grows with its age, and would cover the stop.
     const wouldShowStop = expectedAt > -Infinity && last !== undefined && now - last.readAt < downPeriodMs
     this.#readings.set(peer, {
       epoch,
@@ -84,7 +85,8 @@ export class LinkClocks {
       readAt: now,
       leapAt: wouldShowStop ? last.leapAt : this.#leapAt,
     })
-    // The peer may lie. With one epoch after the other, this node would pass on no ages at all.
+    // A peer could fake one stop after the other, and this node would then pass on no ages at all. So epochs are at least half a down
+    // period apart, unless the wall clock has leapt too.
     const isCredible = this.#leapAt > this.#epochAt || now > this.#epochAt + downPeriodMs / 2
     if (hasStopped && isCredible) this.#beginEpoch(now)
     return sentAt

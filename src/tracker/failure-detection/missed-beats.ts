@@ -21,7 +21,7 @@ export class MissedBeats {
   readonly #options: ResolvedTrackerOptions
   readonly #ports: MissedBeatPorts
   readonly #wanted = new Map<Age, { readonly mark: number; readonly peer: NodeId }>()
-  /** A sync does not bring a node that has left, or that is not allowed here. So an unknown one causes only one. */
+  /** Unknown nodes for which a sync was tried. Each gets only one, because no sync brings a node that has left or is not allowed here. */
   readonly #tried = new WeakSet<Age>()
   #outageAt = -Infinity
   #waitsSince = -Infinity
@@ -40,14 +40,14 @@ export class MissedBeats {
 
   /** Returns true if the node is up at the peer, and this node has all beats that the peer has. */
   compare(row: Age, mark: number, peer: NodeId, wasOverdue: boolean, now: number): boolean {
-    // While many nodes start, ages are late because the seed is busy. More syncs would only keep it so.
+    // While many nodes start, ages are overdue because the seed is busy. That counts as no outage, since more syncs would keep it busy.
     const isUrgent = (wasOverdue && this.#ports.load.untilCalmMs === 0) || row.life === 'down'
     if (isUrgent) this.#outageAt = now
     if (mark === NO_MARK || mark === DEAD_MARK) return false
     if (!lacks(row, mark)) return true
     const { clock, downPeriodMs, probeTimeoutMs } = this.#options
     if (now > this.#outageAt + downPeriodMs || this.#tried.has(row) || this.has(row)) return false
-    // Any other beat may be on its way by gossip.
+    // Unless it is urgent, the sync waits for a probe time-out, because the missing beat may still be on its way by gossip.
     if (isUrgent) this.#ports.sync(peer)
     else if (this.#timer !== undefined && now > this.#waitsSince) return false
     if (this.#timer === undefined) this.#waitsSince = now

@@ -4,10 +4,10 @@ import type { Transport } from '../ports.ts'
 
 /** A node with more neighbours is a hub. Among 200 nodes that chose four peers each, the most popular one has about 15. */
 export const MAX_LISTED = 24
-/** A hub lists only so many, its oldest ones. So its list rarely changes, and few nodes speak about it. */
+/** A hub lists only so many neighbours, its oldest ones. So its list rarely changes, and few nodes send hints about it. */
 const LISTED_BY_HUB = 8
 
-/** Neighbours tell each other who their other neighbours are. That shows a crowded seed, and who should speak first when a node fails. */
+/** Neighbours tell each other who their other neighbours are. That shows a crowded seed, and who sends the first hint when a node fails. */
 export class NeighbourLists {
   readonly #transport: Pick<Transport, 'id' | 'neighbours'>
   readonly #ownTag: number

@@ -11,7 +11,7 @@ const MAX_REQUESTS = 8
 export interface AnswerPorts {
   readonly heard: () => void
   readonly received: (news: LinkNews) => void
-  /** What the pong tells that is sent now. */
+  /** The fields to add to the pong that is being sent. */
   readonly news: () => LinkNews
   /** Pings a node for the peer. */
   readonly reaches: (node: NodeId) => Promise<boolean>

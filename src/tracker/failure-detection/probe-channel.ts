@@ -15,9 +15,9 @@ export interface ProbeChannelPorts {
   readonly open: (signal: AbortSignal) => Promise<Channel>
   /** The peer sent a message. Also called for an answer that is too late. */
   readonly heard: () => void
-  /** What the ping tells that is sent now. */
+  /** The fields to add to the ping that is being sent. */
   readonly news: () => LinkNews
-  /** What a pong tells. */
+  /** A pong with these fields has arrived. */
   readonly received: (news: LinkNews) => void
   /** An answer took so long, or a timer was so late. */
   readonly delayed: (ms: number) => void

@@ -10,7 +10,7 @@ import { Watchers } from './watchers.ts'
  * neighbours probes first. Its probe also shows the other one that it is alive.
  */
 const PROBE_AFTER = { min: 0.7, max: 0.9 }
-/** The same for a neighbour that has asked to be watched. As long as it runs, its own probe comes first, at `PROBE_AFTER.max`. */
+/** The same for a neighbour that has asked this node to watch it. If it is healthy, its own probe arrives first, at `PROBE_AFTER.max`. */
 const ASKED_PROBE_AFTER = 0.95
 /**
  * A watched neighbour has a period of `probePeriodMs`. The period of the others is this part of
@@ -29,7 +29,7 @@ export interface Scheduled {
   isHinted: boolean
   /** Undefined while a probe runs. */
   timer: Timer | undefined
-  /** If the neighbour is heard after this time, its timer would wake the process only to be set again. */
+  /** If the neighbour is heard after this time, its timer is set anew. The old one would wake the process when no probe is due. */
   staleAt: number
 }
 

@@ -33,9 +33,12 @@ interface Neighbour extends Scheduled {
   readonly probes: ProbeChannel
   /** As `heardAt`, without the sockets for messages. */
   connectionHeardAt: number
-  /** When the first of them was sent. */
+  /** When the first of the unanswered probes in a row was sent. Infinity if there is none. */
   failingSince: number
-  /** The neighbour that has last reached it for this node. In a large cluster, most others have no connection to it. */
+  /**
+   * The neighbour that last pinged this peer successfully for this node. It is asked again, because in a large cluster most other
+   * neighbours have no connection to the peer.
+   */
   reachedBy?: NodeId
 }
 
@@ -45,7 +48,7 @@ export type ProbeFinding =
   | { readonly is: 'heardDirectly' }
   /** It does not answer this node, but another one. */
   | { readonly is: 'reached' }
-  /** It has not answered for half of the time that it has. */
+  /** It has not answered a probe within half of the time-out. */
   | { readonly is: 'answersLate' }
   /** A probe has stayed unanswered. */
   | { readonly is: 'failed' }
@@ -60,7 +63,7 @@ export interface ProberPorts
   extends Pick<RedialPorts, 'load' | 'downPeriodOf'>, Pick<SchedulePorts, 'exchangeMs'> {
   readonly ticks: Pick<Ticker, 'within' | 'arrivalOf'>
   readonly found: (peer: NodeId, finding: ProbeFinding) => void
-  /** What the ping or pong tells that is sent now. */
+  /** The fields to add to the ping or pong that is being sent to the peer. */
   readonly newsFor: (peer: NodeId) => LinkNews
   readonly received: (peer: NodeId, news: LinkNews) => void
   /** Whether the peer may close its connection to this node. */
@@ -169,7 +172,7 @@ export class Prober {
     for (const peer of this.#neighbours.keys()) this.#reschedule(peer)
   }
 
-  /** Its next probe may be planned for much later. */
+  /** Plans the next probe again, for example because the period has become shorter. Does nothing while a probe runs. */
   #reschedule(peer: NodeId): void {
     const neighbour = this.#neighbours.get(peer)
     if (neighbour?.timer === undefined) return
@@ -277,7 +280,6 @@ export class Prober {
     if (next !== undefined) this.#reschedule(next)
   }
 
-  /** What the ping or pong tells that is sent now. */
   #newsFor(peer: NodeId): LinkNews {
     const neighbour = this.#neighbours.get(peer)
     const watchMs =
@@ -303,8 +305,8 @@ export class Prober {
   }
 
   /**
-   * The neighbour has not answered after half of its time. The nodes that do not watch it closely should probe it, too, unless
-   * this node itself is late.
+   * Called when half of a probe's time-out has passed. If there is no answer yet, reports that, so that the other neighbours of the peer
+   * probe it too. It reports nothing if this node may be at fault: its timer was late, or most of its neighbours are silent.
    */
   #warn(peer: NodeId, neighbour: Neighbour, askedAt: number, dueAt: number): void {
     if (this.#neighbours.get(peer) !== neighbour || neighbour.failures > 0 || neighbour.heardAt >= askedAt)
@@ -326,7 +328,7 @@ export class Prober {
     const [askedAt, timeoutMs] = [this.#now, this.#timeoutOf(peer)]
     // If this probe stays unanswered, the node is suspected, unless another node reaches it.
     const isLast = neighbour.failures >= SUSPECT_AFTER - 1 && !this.#areMostSilent()
-    // Whatever was heard since the first of the probes that count is a sign of life.
+    // About when the first of the last `SUSPECT_AFTER` probes was sent. Anything heard from the peer since then is a sign of life.
     const firstAt = askedAt - (SUSPECT_AFTER - 1) * timeoutMs
     if (isLast) this.#ports.found(peer, { is: 'lastProbe', askedAt: firstAt })
     const warnMs = timeoutMs / 2

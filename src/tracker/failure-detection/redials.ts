@@ -45,7 +45,7 @@ export class Redials {
 
   async #dial(peer: NodeId, heardAt: number): Promise<void> {
     const isSilent = (): boolean => this.#ports.heardAt(peer) === heardAt
-    // On a slow node the silence has another cause, and a handshake would add to it.
+    // If this node is overloaded, the silence is probably not a broken connection, and a handshake would add to the load.
     if (!isSilent() || this.#running.has(peer) || this.#ports.load.hasLongDelays) return
     this.#running.add(peer)
     const hasAnswered = await this.#options.transport.dialAgain?.(peer)

@@ -28,8 +28,8 @@ export interface SeedReleasePorts {
  * All nodes join through the same seeds. If they stayed connected, a seed would be a hub, whose work grows with the cluster. So a node
  * that has its other neighbours releases a crowded seed: both agree to close their connection, and neither takes that for a failure.
  *
- * The seed then sends a beat. If that does not arrive, the connection was the only way to the seed, and the node takes it back for good.
- * It also dials the seed again whenever it may be cut off from it, so splits heal through the seed.
+ * The seed then sends a beat. If that does not arrive, the connection was the only path to the seed. The node then connects again, and
+ * stops releasing that seed. It also dials the seed whenever it may be cut off from it, so splits heal through the seed.
  *
  * A node keeps its seed if a firewall keeps it from dialling other nodes, or if the program has built the libp2p node itself.
  */
@@ -41,7 +41,7 @@ export class SeedReleases {
   readonly #agreed = new Map<NodeId, number>()
   /** When each seed was released. */
   readonly #released = new Map<NodeId, number>()
-  /** Until when a seed is not asked. */
+  /** Until when this node does not ask to release a seed, because the seed has not agreed, or has no other path to this node. */
   readonly #kept = new Map<NodeId, number>()
   #isAsking = false
 

@@ -6,7 +6,7 @@ import type { ProbeChannel } from './probe-channel.ts'
 /** Finds out whether another process has this node's id, and answers others that ask the same. */
 export class TwinSearch {
   readonly #options: ResolvedTrackerOptions
-  /** Nonces for which this node waits for a signature of its twin. It must not sign them itself. */
+  /** Nonces that this node has sent to find another process with its id. If it signed them itself, it would take itself for that process. */
   readonly #nonces = new Set<string>()
 
   constructor(options: ResolvedTrackerOptions) {

@@ -21,7 +21,7 @@ export class Watchers {
     return this.#chosen
   }
 
-  /** Whether the watcher knows of its task. */
+  /** Whether a ping or pong has already asked the watcher to watch this node. */
   get isTold(): boolean {
     return this.#isTold
   }

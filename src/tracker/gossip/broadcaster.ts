@@ -16,8 +16,8 @@ import { ENOUGH_NEIGHBOURS, reachOf, type Reach } from './reach.ts'
 import type { RepairQueue } from './repair-queue.ts'
 
 /**
- * The first beats after a node has started, and after it has joined, are snapshots if it has few entries. Most other nodes do not know it yet. Otherwise each of
- * them would have to sync for it, and a cluster that starts at once would be busy with that.
+ * So many beats after a node has started, and after it has joined, are snapshots if it has few entries. Most other nodes do not know it
+ * yet. After a delta, each of them would have to sync, and a cluster that starts at once would be busy with that.
  */
 const FIRST_BEATS = 6
 const FEW_ENTRIES = 16
@@ -27,11 +27,11 @@ const FEW_ENTRIES = 16
  */
 const MANY_WRITES = 500
 /**
- * A large owner waits for one write for so many entries, if they probably fit into one beat. Each beat costs every node a
- * hash over all blocks of the owner.
+ * An owner with many entries needs more than `MANY_WRITES` for an early beat: one write for so many entries, or enough to fill half a beat.
+ * Each beat costs every node a hash over all blocks of the owner, so a large owner should send fewer.
  */
 const ENTRIES_PER_WRITE = 20
-/** No owner waits for more writes. A beat with so many blocks each node for about 10 ms. */
+/** So many writes cause an early beat, however large the owner is. A beat with so many blocks each receiver for about 10 ms. */
 const MOST_WRITES = 2_000
 
 /** Most challenges that one beat answers. Each takes 4 bytes. */
@@ -71,7 +71,7 @@ export class Broadcaster {
   #lastFirstBeat = FIRST_BEATS
   /** The frame of the last beat. The goodbye repeats it. */
   #lastFrame: Frame<Json> | undefined
-  /** What the answer in the queue must do, for all that have asked. */
+  /** How the queued answer must be sent. One beat answers all who have asked, so this combines their demands. */
   #owed: { readonly kind: BeatKind; readonly restartsHeartbeats: boolean } | undefined
   /** The challenges that the answer in the queue will repeat. */
   readonly #challenges = new Set<number>()
@@ -83,15 +83,15 @@ export class Broadcaster {
   #mayHaveMissed = false
   /** Writes that fill half a beat, judged by the last beat with many of them. */
   #fittingWrites = MANY_WRITES
-  /** From then on, the first sync is slow. Infinity unless this node waits for it. */
+  /** If the first sync has not ended by this time, it counts as slow. Infinity unless this node waits for it. */
   #firstSyncDueAt = Infinity
   /** When this node got its first neighbour, and the number of its last beat before that. */
   #connected: { readonly at: number; readonly beat: number } | undefined
-  /** The next beat introduces this node. */
+  /** The next beat is the introduction: the first beat after the first sync. See `introduce`. */
   #isNew = false
-  /** The few neighbours that got the last beat, if no early heartbeat follows it. */
+  /** The neighbours that got the last beat, if they were few and no early heartbeat follows it. If one fails, others may miss that beat. */
   #carriers: readonly NodeId[] = []
-  /** One of them has failed, so the beat is repeated as soon as there are other neighbours. */
+  /** One of the `#carriers` has failed, so another beat is flooded as soon as there are enough neighbours. */
   #mustRepeat = false
   #missedAt = -Infinity
   #stopped = false
@@ -116,8 +116,8 @@ export class Broadcaster {
   }
 
   /**
-   * A newcomer that sees delays leaves its periodic beats to the introduction, which would repeat them. It waits for half the time of a
-   * heartbeat at most, because the first sync may never come.
+   * Whether a new node under load skips its periodic beats until its first sync, after which `introduce` sends the same entries anyway. It
+   * waits for half a heartbeat interval at most, because the first sync may never come.
    */
   get #awaitsIntroduction(): boolean {
     const { clock, broadcastPeriodMs } = this.#options
@@ -228,7 +228,10 @@ export class Broadcaster {
     this.#answer(delayMs, 'urgent', false)
   }
 
-  /** A far node has missed the heartbeats, so the few forwarders do not reach it. That happens to a gateway, whose own dials all work. */
+  /**
+   * A node that is no neighbour has missed the heartbeats, so few forwarders do not reach it. Heartbeats then take every path for
+   * `permdownPeriodMs`. A gateway needs this signal: all its own dials work, so `reachOf` sees no firewall.
+   */
   missed(): void {
     this.#missedAt = this.#options.clock.now()
   }
@@ -246,7 +249,7 @@ export class Broadcaster {
       this.#lastFirstBeat = this.#beat + FIRST_BEATS
       this.#firstSyncDueAt = this.#options.clock.now() + this.#options.probeTimeoutMs / 2
     }
-    // For a newcomer, `introduce` usually comes first, and takes the place of this beat. If its seed is slow, it waits for that.
+    // For a new node, `introduce` usually comes first, and replaces this beat. Under load, a new node leaves it to `introduce` entirely.
     if (knowsCluster) this.#answer(0, 'plain', true)
     else if (stretch === 1) this.#answer(this.#options.probeTimeoutMs, 'plain', false)
   }

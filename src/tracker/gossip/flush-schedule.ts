@@ -44,7 +44,7 @@ export class FlushSchedule {
     for (const entry of joins) this.#add(entry.topic, entrySizeOf(entry))
     for (const { entry } of updates) this.#add(entry.topic, entrySizeOf(entry))
     for (const { topic } of leaves) this.#add(topic, 0)
-    // A beat that is too large for gossip makes every other node sync. `MANY_WRITES` misses a few long metas.
+    // A beat that is too large for gossip makes every other node sync. A few long metas can cause that well below `MANY_WRITES`.
     if (this.#bytes >= this.#options.maxFrameBytes / 2) this.hurry()
   }
 
@@ -55,7 +55,7 @@ export class FlushSchedule {
 
   /** Another node sent a beat. */
   heard(author: NodeId, { from, writes }: Frame<Json>): void {
-    // A new node repeats its entries in snapshots, also if it writes nothing.
+    // A snapshot does not make its author count as a writer, because a new node sends snapshots even if it writes nothing.
     if (this.#paces === undefined || from === 0 || writes.length === 0) return
     const now = this.#options.clock.now()
     this.#paces.application.heard(author, now)

@@ -5,8 +5,9 @@ import { heartbeatPeriods, type ResolvedTrackerOptions } from '../options.ts'
 /** Most periods between a beat with writes and the first heartbeat, which shows others that they missed the beat. */
 const MAX_FIRST_PERIODS = 4
 /**
- * Above this rarity, which is that of 32 nodes, there are fewer early heartbeats. Each node also shortens its pauses at random while they
- * grow, or nodes that started together would keep sending together. Below it, that is cheaper: gossipsub announces them in one message.
+ * Above this `rarity`, which a cluster reaches at 32 nodes, there are fewer early heartbeats. Each node also shortens its growing pauses at
+ * random, or nodes that started together would keep sending together. In a smaller cluster, sending together is cheaper, because gossipsub
+ * then announces the heartbeats in one message.
  */
 const SPARING_RARITY = 4
 

@@ -11,8 +11,8 @@ const FREE_BEATS = 3
 const WRITER_PERIODS = 1.25
 
 /**
- * Says when a node that keeps writing may send its next beat. Every node pays for each beat, however few writes it has. So
- * the writers share a fixed number of beats. It holds one time for each present writer.
+ * Says when a node that keeps writing may send its next beat. Each beat costs every node CPU, however few writes it has. So
+ * all writing nodes share a fixed number of beats a second. Memory: one timestamp for each node that has written lately.
  */
 export class Pace {
   readonly #periodMs: number

@@ -8,7 +8,7 @@ import type { ResolvedTrackerOptions } from '../options.ts'
  */
 export type Reach = 'all' | 'any' | 'some'
 
-/** A node with fewer neighbours is still joining, and so are those that started with it. The few forwarders miss most of them. */
+/** A node with fewer neighbours is probably still joining, like those that started with it. A beat with few forwarders misses most of them. */
 export const ENOUGH_NEIGHBOURS = 3
 
 export function reachOf({ transport }: ResolvedTrackerOptions, membership: Membership): Reach {
@@ -16,7 +16,7 @@ export function reachOf({ transport }: ResolvedTrackerOptions, membership: Membe
   const neighbours = transport.neighbours().filter(isUp).length
   if (neighbours === membership.upCount) return 'all'
   if (neighbours < ENOUGH_NEIGHBOURS) return 'some'
-  // A transport of the user tells of a firewall only by `dials`.
+  // A custom transport has no `links`. There, a failing dial that is not merely slow is the only sign of a firewall.
   const blocked =
     transport.links?.blockedPeers() ??
     (transport.dials?.() ?? []).filter(({ isSlow }) => isSlow !== true).map(({ where }) => where)

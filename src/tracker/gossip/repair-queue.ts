@@ -22,7 +22,7 @@ export interface Repair {
   readonly kind: RepairKind
   /** What it is about: a node id, or a word. */
   readonly subject: string
-  /** It is not sent sooner, because another node may send the same meanwhile. Without it, `add` itself sends it if it may. */
+  /** Wait before sending, because another node may send the same meanwhile. Undefined: `add` sends at once if the budget allows. */
   readonly delayMs?: number | undefined
   /** Writes and sends the message when its turn has come. Returns false if it is no longer needed. */
   readonly send: () => boolean
@@ -58,7 +58,7 @@ export class RepairQueue {
     this.#budget = new TokenBucket((1_000 * REPAIR_BUDGET) / downPeriodMs, downPeriodMs / 1_000)
   }
 
-  /** Of two messages about one subject, the more urgent one stays, or else the newer one. It takes the earlier time. */
+  /** Of two messages about one subject, the more urgent one stays, or else the newer one. It is due at the earlier of their two times. */
   add({ kind, subject, delayMs, send }: Repair): void {
     if (this.#isClosed) return
     const other = this.#waiting.get(subject)
@@ -73,8 +73,8 @@ export class RepairQueue {
   }
 
   /**
-   * Another node has sent a repair message. It counts against the part of the budget that the least urgent kind may use. So all
-   * nodes together send no more of that kind than one of them may.
+   * Another node has sent a repair message. That takes a token here too, but only from the part of the budget that _late_ hints may use. So
+   * all nodes together send no more _late_ hints than one of them may.
    */
   heard(): void {
     const now = this.#clock.now()

@@ -12,7 +12,7 @@ import type { Waits } from './waits.ts'
 const FIRST_ASK_MS = 20
 /** Time for gossip to reach the nodes that are no neighbours, ms. */
 const RELAY_MS = 500
-/** The same after the first sync. Neighbours may not forward for a new node yet, but by then it has dialled the others. */
+/** The same, counted from the first sync. Neighbours may not forward for a new node yet, but within this time it has dialled the others. */
 const FIRST_RELAY_MS = 2_500
 
 export interface DeliveryParts {
@@ -41,7 +41,7 @@ export class Deliveries {
     this.#parts = parts
   }
 
-  /** Sends the writes as soon as the node has had its first sync, and `isWritten`. */
+  /** Sends the writes once the node has had its first sync and `isWritten` returns true. Then waits until the other nodes have them. */
   announced(isWritten: () => boolean): Promise<Outcome> {
     let arrival: (() => Outcome | undefined) | undefined
     return this.#parts.waits.until(() => {
@@ -52,8 +52,8 @@ export class Deliveries {
   }
 
   /**
-   * Sends the writes, and waits as `announced` does, or until `isLost`. Resolves with true if another node has shown them, or if
-   * none is up. One is enough: it passes them on, and one broken neighbour must not hold up every start.
+   * Sends the writes, and waits as `announced` does, or until `isLost`. Resolves with true if a sync has shown that another node has them, or
+   * if none is up. One is enough: it passes them on, and one broken neighbour must not hold up every start.
    */
   async delivered(isLost: () => boolean): Promise<boolean> {
     const head = this.#ownHead
@@ -103,7 +103,10 @@ export class Deliveries {
     for (const { at, answered } of this.#challenges) if (sentAt >= at) answered.add(node)
   }
 
-  /** Whether a node has shown these writes of this one. If it is no neighbour, one that can pass them on must have. */
+  /**
+   * Whether a sync has shown that `node` has this node's writes up to `head`. If `node` is neither a neighbour nor suspected, it is enough
+   * that any neighbour has them, because that one can pass them on.
+   */
   hasReached(node: NodeId, head: Head): boolean {
     const neighbours = this.#options.transport.neighbours()
     const hasShown = (peer: NodeId): boolean => this.#hasShown(peer, head)

@@ -32,12 +32,12 @@ export class NodeKnowledge {
     this.#state = firstKnowledge(options.clock.now())
   }
 
-  /** After a pause, the program may run before any timer. So this includes the step that is about to be taken. */
+  /** After a pause, the program may read this before any timer has noticed the pause. So it previews the state after the pending step. */
   get state(): Knowledge {
     const { lateMs } = this.#ports.ticker
     if (!this.#mayBePause(lateMs) && !this.#isOutdated) return this.#state
     const now = this.#options.clock.now()
-    // A program that blocks may read it a million times.
+    // The preview is reused for 1 ms, because a program that blocks the event loop may read the state a million times.
     if (this.#preview === undefined || now >= this.#preview.now + 1)
       this.#preview = step(this.#state, { is: 'late', lateMs }, now, this.#ports.around).next
     return this.#preview
@@ -48,7 +48,10 @@ export class NodeKnowledge {
     return outcomeFor(need, this.state, this.#rules.get(service)) !== undefined
   }
 
-  /** For how long the node has had no gap in its knowledge, without its pauses, ms. Negative while it has one, or is behind. */
+  /**
+   * For how long the node has been neither cut off, nor full, nor waiting for its first sync, ms. Its own pauses do not count. Negative while
+   * it is one of these, or is behind after a pause.
+   */
   get wholeMs(): number {
     const [{ wholeSince, pause }, { runTime }] = [this.state, this.#ports.ticker]
     return wholeSince === undefined || pause ? -1 : runTime(this.#options.clock.now()) - runTime(wholeSince)

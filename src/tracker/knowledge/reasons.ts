@@ -29,8 +29,8 @@ export function whyNotJoined(local: Pick<LocalNode, 'knowledge' | 'tracker' | 'v
 }
 
 /**
- * Whether the node has had no gap for this time, and no node that is up may have writes of which it has not heard. A suspicion counts,
- * because a node that is cut off suspects the others before it knows that. Cost: proportional to the number of nodes.
+ * Whether `wholeMs` has reached `ms`, and no node that is up may have writes that are missing here. A suspected node makes it false,
+ * because a node that is cut off suspects the others before it knows that it is cut off. Cost: proportional to the number of nodes.
  */
 export function isComplete(
   { knowledge, tracker }: Pick<LocalNode, 'knowledge' | 'tracker'>,

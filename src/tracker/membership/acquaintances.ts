@@ -2,8 +2,8 @@ import { BoundedMap } from '../../base/bounded-map.ts'
 import type { NodeId } from '../../core/frame.ts'
 
 /**
- * Which owners this node has met, and which neighbours told of the others. Anybody can invent owners, and honest neighbours
- * pass them on. So an owner that this node has not met must not count against others.
+ * Remembers which owners this node has met, that is, heard over a direct connection, and which neighbours told of the others. Anybody can
+ * invent owners, and honest neighbours pass them on. So an owner that this node has never met must not take the room of real ones.
  */
 export class Acquaintances {
   readonly #maxNodes: number
@@ -18,7 +18,7 @@ export class Acquaintances {
   /** @param maxNodes - one neighbour may tell of half as many owners that nobody else knows */
   constructor(maxNodes: number) {
     this.#maxNodes = maxNodes
-    // As many owners that are gone as owners that are here.
+    // Room for `maxNodes` members, and for as many owners that are gone.
     this.#met = new BoundedMap(2 * maxNodes)
   }
 
@@ -57,7 +57,7 @@ export class Acquaintances {
     return last
   }
 
-  /** The owner is down. It must not keep out the living of which the same neighbour tells. */
+  /** The owner is down, so it stops counting against the neighbour that told of it. Otherwise dead owners would keep out living ones. */
   release(owner: NodeId): void {
     this.#release(this.#tellers.get(owner))
     if (this.#tellers.has(owner)) this.#tellers.set(owner, undefined)

@@ -6,11 +6,14 @@ import { TurnLimiter } from '../../base/time/turn-limiter.ts'
  * Longest time a new node waits for the dials, ms. A living process answers much sooner; a hung one may never answer.
  */
 const MAX_WAIT_MS = 1_000
-/** A flood of nodes may wait for one dial. To bring up 9,000 takes 95 ms of CPU before any listener (measured). */
+/**
+ * Nodes that come up in one turn of the event loop. Thousands may wait for the same dial, and to bring up 9,000 at once takes 95 ms of
+ * CPU, without the listeners (measured).
+ */
 const MAX_PER_TURN = 8
 
 /**
- * Delays a new node that has the name or the place of a node that is up, until that node has been dialled. So after
+ * Delays a new node that has the name or the addresses of a node that is up, until that node has been dialled. So after
  * an ordinary restart the old node goes down before the new one comes up, and readers never see both.
  */
 export class Admission {

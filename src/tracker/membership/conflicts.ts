@@ -8,8 +8,8 @@ import type { Directory } from './directory.ts'
 import { NODE_TOPIC } from './node-entry.ts'
 
 /**
- * More nodes of one name are no restart, but a mistake or an attack. It has been reported by then, and to dial and report
- * all of them would cost their square.
+ * More nodes with one name come from a mistake or an attack, not from a restart. The first ones have been reported by then, and to dial
+ * and report every pair would cost the square of their number.
  */
 const MAX_CONFLICTS = 4
 
@@ -31,8 +31,8 @@ export class Conflicts {
   }
 
   /**
-   * The nodes to dial before `owner` comes up: others that are up and have its name or its place. If another node has its
-   * place, `owner` itself may be the older one, unless that was found before.
+   * The nodes to dial before `owner` comes up: others that are up and have its name or its place. If another node has its place, `owner` may
+   * be the dead predecessor of that node. So it is dialled too, unless it is a neighbour or a dial has already found it dead.
    */
   of(owner: NodeId): NodeId[] {
     const other = this.#directory.nodeAtPlaceOf(owner)

@@ -5,7 +5,7 @@ import type { DialMode } from '../../core/life/evidence.ts'
 import type { Member } from '../../core/life/member.ts'
 import type { Transport } from '../ports.ts'
 
-/** Queued dials at the same time. Peers can cause any number of them, and each takes some ms of CPU. */
+/** Queued dials that run at the same time. Peers can cause any number of them, and each takes some ms of CPU. */
 const MAX_DIALS = 16
 /** Dials that may wait, which is 16 s at most. Anybody can invent nodes that must be dialled. */
 const MAX_WAITING = 256

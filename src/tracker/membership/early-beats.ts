@@ -5,7 +5,7 @@ import { usageOf } from '../trust/usage.ts'
 
 /** Estimated memory for the beats of all owners together. A node with a low `maxReplicaBytes` gives them an eighth of that. */
 const MAX_BYTES = 16 * 1024 * 1024
-/** Beats of one owner. An eager owner sends so many in ten seconds. */
+/** Most beats that are kept of one owner. An owner with `flush: 'eager'` sends so many in ten seconds. */
 const MAX_BEATS = 512
 
 export interface EarlyBeat {
@@ -20,7 +20,7 @@ export interface EarlyBeat {
  */
 export class EarlyBeats {
   readonly #maxBytes: number
-  /** Each list is in the order of the versions. The owner that was added to last comes last. */
+  /** Each list is in the order of the versions. The owner whose beat was added most recently comes last. */
   readonly #beats = new Map<NodeId, EarlyBeat[]>()
   #bytes = 0
 

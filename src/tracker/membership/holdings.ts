@@ -27,7 +27,7 @@ const LATER_BYTES = 16 * 1024 * 1024
 interface Copy {
   readonly usage: Usage
   readonly holding: Holding
-  /** A snapshot was fetched in vain. No other one is wanted before this time. */
+  /** After a fetched snapshot has turned out not to fit, no other one is fetched before this time. */
   readonly pausedUntil: number
 }
 
@@ -53,7 +53,10 @@ interface Known {
   readonly acquaintances: Pick<Acquaintances, 'hasMet'>
 }
 
-/** Carries out `holdingsOf`. It is the only way of other owners' entries into the replica. It never changes a member (C1). */
+/**
+ * Keeps a whole or a partial copy of each other owner, as `holdingsOf` decides. All their entries reach the replica through this class.
+ * It never takes a member down or up (C1).
+ */
 export class Holdings {
   readonly #options: ResolvedTrackerOptions
   readonly #known: Known
@@ -99,7 +102,10 @@ export class Holdings {
     return this.#wanted
   }
 
-  /** Entries that are left out count too, so that they get free room before new ones. */
+  /**
+   * The memory that the other owners use. Their entries that are left out here count too, so that new writes of this node do not take the
+   * room that those entries wait for.
+   */
   get peers(): Peers {
     const { upCount } = this.#known.membership
     if (this.#peers?.upCount === upCount) return this.#peers
@@ -133,7 +139,7 @@ export class Holdings {
     return checked === undefined ? { kind: 'stale' } : this.#take(node, checked, usageOfExcerpt(excerpt))
   }
 
-  /** Follows the owners that went down, came up or shrank. */
+  /** Divides the room again, because owners may have gone down, come up or shrunk. */
   tick(): void {
     const { budget, acquaintances } = this.#known
     this.#peers = undefined
@@ -167,7 +173,8 @@ export class Holdings {
 
     const isWanted = this.#wanted.has(node)
     let holding = holdingsOf([owner], budget, others).get(owner)
-    // A new stranger waits for the next tick. Otherwise each invented node would cost a visit of all owners.
+    // If it does not fit, `#decide` may make room, but visits all owners. An owner that this node has never met waits for the next tick
+    // instead, unless its entries are held or wanted already. Otherwise each invented node would cost such a visit.
     if (holding !== 'whole' && (isHeld || isWanted || !owner.isStranger))
       holding = this.#decide(owner).get(owner)
     if (holding !== 'whole') {
@@ -263,7 +270,7 @@ export class Holdings {
     this.#peers = undefined
   }
 
-  /** The start of each sum that the limit binds. */
+  /** Each sum that is compared with the limit starts from this negative size. So the services in `budget.spared` do not count. */
   get #discount(): Size {
     return { ...noSize(), service: -this.#known.budget.spared }
   }
@@ -288,7 +295,7 @@ export class Holdings {
     if (member === undefined || member.status === 'up') return 'living'
     const { life, lastBeat } = member
     if (life.is === 'dead') return 'dead'
-    // An owner that was never up does not go down, however long it is silent.
+    // An owner that is still joining or returning is not `down`, but may have been silent for just as long.
     const { clock, downPeriodMs } = this.#options
     return life.is === 'down' || clock.now() - lastBeat.heardAt > downPeriodMs + lastBeat.promiseMs
       ? 'silent'

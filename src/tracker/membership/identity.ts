@@ -4,7 +4,7 @@ import type { Clock, Random } from '../../base/time/clock.ts'
 const MAX_REACTIONS = 2
 /** Enough for many rounds of gossip, and far less than the usual time between two restarts, ms. */
 const WINDOW_MS = 60_000
-/** The last digit of an incarnation, in this base, shows to which one it reacts. */
+/** An incarnation is read as a number in this base. After a refutation, its last digit is the `markOf` the refuted incarnation. */
 const BASE = 1_024
 /** Incarnations among which a refutation chooses. Many, so that no incarnation is ever used twice. */
 const CHOICES = 2 ** 18

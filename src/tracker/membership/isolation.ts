@@ -26,7 +26,7 @@ export class Isolation {
   judge(now: number): void {
     // Usually no node is silent. Then there is no need to visit all.
     if (!this.isActive && this.#membership.counts.silent === 0) return
-    // Somebody may have invented the others.
+    // Only nodes that this one has met count, because somebody may have invented the others.
     const { known, silent } = this.#membership.countSilent(this.#since ?? now, this.#hasMet)
     const isCutOff = silent > known / 2
     if (isCutOff === this.isActive) return

@@ -42,7 +42,7 @@ export class KnownNodes {
     this.verified = new VerifiedReplica(this.replica)
     this.acquaintances = new Acquaintances(maxNodes)
     const { hasMet } = this.acquaintances
-    // As many owners that are gone as owners that are here.
+    // Room for the heads of `maxNodes` members, and of as many owners that are gone.
     this.signedHeads = new SignedHeads(transport, 2 * maxNodes, hasMet)
     this.membership = new Membership(options, hasMet, new AgeTable(tagsOf))
     this.suspicions = new Suspicions(options, this.membership)

@@ -20,7 +20,7 @@ import type { KnownNodes } from './known-nodes.ts'
 import { showChange } from './node-changes.ts'
 import { PurgedNodes } from './purged-nodes.ts'
 
-/** A member can invent 10,000 nodes that go down together. That takes 100 ms of CPU before any listener (measured). */
+/** A member can invent 10,000 nodes that go down together. In one turn, that would take 100 ms of CPU, without the listeners (measured). */
 const MAX_VERDICTS_PER_TURN = 128
 
 export interface MembersPorts {
@@ -35,7 +35,7 @@ export interface MembersPorts {
   readonly runTime: Surroundings['runTime']
   readonly load: Surroundings['load']
   readonly changed: (was: Member, event: Change['event']) => void
-  /** A member has taken a step, also one that no event tells of. */
+  /** `step` has run for a member. Also called if that caused no event. */
   readonly weighed: () => void
   /** This node hears of an incarnation for the first time. */
   readonly started: (incarnation: number, earlier: number | undefined) => void
@@ -108,8 +108,8 @@ export class Members {
   }
 
   /**
-   * Stops dialling a dead node once a member has its addresses. Any other process at them is no reason: it may be there only for a
-   * moment, and then nobody would dial them again. If the node lives after all, `#emit` gives its addresses back to the transport.
+   * Stops dialling a dead node once a member has its addresses. A process that is no member may be there only for a moment, so the dials
+   * then go on. If the node lives after all, `#emit` gives its addresses back to the transport.
    */
   #forgetIfReplaced(node: NodeId): void {
     if (this.#known.membership.get(node)?.life.is === 'dead' && this.#conflicts.isPlaceTaken(node))
@@ -153,7 +153,9 @@ export class Members {
       this.#ports.report('node_recovered', { node })
   }
 
-  /** Purges the member that has been down for longest. Returns false if all are up. */
+  /**
+   * Makes room for a new node: of the members that are down, purges the one that has been silent for longest. Returns false if there is none.
+   */
   #dropDown(): boolean {
     const { membership } = this.#known
     let oldest: Member | undefined
@@ -172,7 +174,7 @@ export class Members {
     return stranger !== undefined && this.weigh(stranger, { is: 'removed', reason: 'silent' })
   }
 
-  /** Tries to make the node a neighbour. A failure is no evidence, because its addresses may be hearsay. */
+  /** Tries to make the node a neighbour. A failure is no evidence, because the addresses may be unsigned ones from a third node. */
   connect(node: NodeId): void {
     const member = this.#known.membership.get(node)
     if (member !== undefined) void this.#dials.dial(member, 'queued')
@@ -183,7 +185,7 @@ export class Members {
     this.#delays.close()
   }
 
-  /** Visits all members only after a change, because new ones are allowed: `OwnerEntries` ignores all others. */
+  /** Visits the members only when the list of allowed nodes may have changed. New members need no check: `OwnerEntries` admits no others. */
   #removeDisallowed(): void {
     const { transport } = this.#options
     const { accessVersion } = transport
@@ -193,7 +195,7 @@ export class Members {
       if (!transport.allows(member.node)) this.weigh(member.node, { is: 'removed', reason: 'disallowed' })
   }
 
-  /** Takes several turns of the event loop if there are many. `now` is the same in all of them. */
+  /** Takes several turns of the event loop if many members are due. `now` is the same in all of them. */
   #judgeSilence(now: number): void {
     const { membership } = this.#known
     const known = membership.size + this.#purged.size
@@ -267,7 +269,7 @@ export class Members {
     this.#ports.changed(was, event)
     if (event === 'purged') {
       const mayBeSplit = change.reason === 'silent' || (change.reason === 'refused' && isOutnumbered)
-      // Invented nodes must not take the few places of those that are dialled after a network split.
+      // Only a few purged nodes are still dialled, to heal a network split. An invented node must not be one of them.
       if (mayBeSplit && this.#known.acquaintances.hasMet(node))
         this.#purged.add(node, isOutnumbered, change.reason === 'refused')
       else this.#options.transport.forget(node)

@@ -6,7 +6,7 @@ import type { ResolvedTrackerOptions } from '../options.ts'
 import { Identity } from './identity.ts'
 import { factsToMeta, NODE_TOPIC, type PubSubEnd } from './node-entry.ts'
 
-/** The clock is wrong from the year 2109 on. Later incarnations must still be safe integers. */
+/** A wall clock beyond this time, in the year 2109, counts as wrong. The limit keeps incarnations within the safe integers. */
 const MAX_WALL_MS = 2 ** 42
 
 /** This node: its incarnation, its writes, and its `$node` entry. */

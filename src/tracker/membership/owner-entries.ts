@@ -12,8 +12,8 @@ import type { Members } from './members.ts'
 import { reportDiff } from './report-diff.ts'
 
 /**
- * A slow new node takes in so much of the replica in one ms, in estimated bytes of memory: about 12 entries. Further
- * connections wait for that, because their handshakes would make its first sync take half as long again.
+ * A slow new node syncs so many estimated bytes of the replica in one ms: about 12 entries. The dial to a newly learned node waits for the
+ * time of such a sync, because the handshakes of further connections would make a first sync take half as long again.
  */
 const SYNC_BYTES_PER_MS = 8_000
 const MAX_SYNC_WAIT_MS = 2_000

@@ -25,8 +25,8 @@ export class PurgedNodes {
   /**
    * Adds a node. If there are too many, the transport stops dialling the oldest that has refused, or else the oldest.
    *
-   * @param despiteRefusals - this node has lost at least half of the cluster. That is true on one side of every split, so
-   * the other nodes need not dial dead ones for ever
+   * @param despiteRefusals - keep dialling even if dials are refused. Set it if this node has lost at least half of the cluster. That is
+   * true on one side of every split, which is enough to heal it. So the other nodes need not dial dead ones for ever
    */
   add(node: NodeId, despiteRefusals: boolean, hasRefused: boolean): void {
     this.#nodes.set(node, { despiteRefusals, hasRefused })

@@ -3,7 +3,7 @@ import { LEAF_BYTES, sha256 } from '../../wire/hash.ts'
 /** A leaf ends a block if its first byte is below this: one leaf in 64. */
 const BLOCK_END = 4
 
-/** Leaves of consecutive entries. Only the last one can be an end. */
+/** Leaves of consecutive entries. Only the last leaf can have a first byte below `BLOCK_END`. */
 export interface Block {
   /** The first of `refs`. A search through all blocks is faster if it need not read their lists. */
   readonly firstRef: number
@@ -35,7 +35,7 @@ export class BlockBuilder {
     this.#roomFor(1)
     const from = index * LEAF_BYTES
     const to = this.#count * LEAF_BYTES
-    // A view of the leaf, for `set`, takes longer to make than this loop takes.
+    // Copying in a loop is faster than creating the view of the leaf that `set` would need.
     for (let at = 0; at < LEAF_BYTES; at += 4) this.#view.setInt32(to + at, leaves.getInt32(from + at))
     this.#refs[this.#count++] = ref
     this.#cutAtEnd()
@@ -53,7 +53,7 @@ export class BlockBuilder {
     this.#cutAtEnd()
   }
 
-  /** Adds a block that has an end, or is the last one. It keeps its hash, unless the block before has lost its end. */
+  /** Adds an unchanged block. It keeps its hash, unless the leaf that ended the block before was changed or removed, so that the two merge. */
   addWhole(block: Block): void {
     if (this.#count === 0) this.#blocks.push(block)
     else this.addPart(block, 0, block.refs.length)
@@ -61,7 +61,7 @@ export class BlockBuilder {
 
   finish(): Block[] {
     if (this.#count > 0) this.#cut()
-    // A copy has the exact length. An array that grew has 16 more places.
+    // A copy has the exact length, which saves memory. An array that grew by `push` has 16 or more spare slots.
     return this.#blocks.slice()
   }
 

@@ -4,7 +4,7 @@
  */
 export type EntryKind = 'application' | 'service' | 'library'
 
-/** The topics in which listeners of presence stand for an event. */
+/** The topics of candidacies: entries with which a listener of presence offers to report an event. */
 export const CANDIDACY_TOPICS = {
   online: 'rollcall/presence/online',
   offline: 'rollcall/presence/offline',
@@ -30,7 +30,7 @@ export function kindOf(topic: string): EntryKind {
   return LIBRARY_TOPICS.includes(topic) ? 'library' : 'application'
 }
 
-/** The most entries of a kind that an owner can have. The one more is its `$node` entry. */
+/** The most entries of a kind that an owner can have. The `+ 1` is for its `$node` entry. */
 export const mostOfKind = (kind: EntryKind, maxEntriesPerNode: number): number =>
   kind === 'library' ? Math.max(LEAST_LIBRARY_ENTRIES, maxEntriesPerNode) + 1 : maxEntriesPerNode
 

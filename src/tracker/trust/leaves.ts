@@ -2,7 +2,7 @@ import { sha256 } from '../../wire/hash.ts'
 import type { HashedWrites } from '../../wire/writes.ts'
 import { BlockBuilder, viewOf, type Block } from './blocks.ts'
 
-/** Takes the first writes of an owner. */
+/** Stands in for the blocks of an owner without entries, so that the loop in `with` runs once and adds the first writes. */
 const NO_BLOCK: Block = { firstRef: 0, refs: [], leaves: '', hash: '' }
 
 /**

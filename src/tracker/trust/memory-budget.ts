@@ -1,11 +1,14 @@
 import { limitedBytes, noSize, type Capacity } from '../../core/capacity.ts'
 import { TRACKER_DEFAULTS } from '../options.ts'
 
-/** A snapshot is in memory together with the entries that it replaces. Both may fill the room so far. */
+/** An arriving snapshot is in memory together with the entries that it replaces. So both together may take this multiple of the limit. */
 const WITH_ARRIVING = 1.75
-/** Enough for the stubs of 250,000 entries, so the services of a full owner pass however low the limit is. */
+/**
+ * The least room for `Arriving.rest` of one frame. It holds the stubs of 250,000 entries. So the services of an owner with that many
+ * entries still arrive, however low `maxReplicaBytes` is.
+ */
 const LEAST_REST_BYTES = 32 * 1024 * 1024
-/** A small heap lowers that to this part of its room, which is the most services that it accepts of one owner. */
+/** With a small heap, that room is at most this part of the limit that the heap allows. One owner's services may take no more either. */
 const REST_OF_HEAP = 0.625
 /** The limit of the heap includes its young generation, in which no entry stays. This is its default on Node 26. */
 const YOUNG_BYTES = 96 * 1024 * 1024
@@ -20,11 +23,11 @@ export interface Arriving {
 export class MemoryBudget implements Capacity {
   readonly all: number
   readonly share: number
-  /** What a low limit leaves of the default one. Services of owners that are down take it first. */
+  /** By how much the limit is below the default one. Services of owners that are down use this memory first, and leave the limit to others. */
   readonly spare: number
   /** Where the limit comes from, for messages. */
   readonly origin: string
-  /** Visible or hidden. */
+  /** The memory of the other owners' entries in the replica, whether readers see them or not. */
   readonly held = noSize()
   /** The part of `held.service` that lies in the spare memory. */
   spared = 0

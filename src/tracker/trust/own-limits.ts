@@ -56,7 +56,12 @@ export class OwnLimits {
     }
   }
 
-  /** Notes of presence must leave room for levers and for those of other nodes, and must not make peers see a flood. `part`: of that room. */
+  /**
+   * Whether presence may write a note: a visit or a reminder. Notes must leave room for levers and for the notes of other nodes, and must not
+   * make peers see a flood.
+   *
+   * @param part - the part of the room for notes that the caller may fill
+   */
   canAddNote(part: number): boolean {
     const { budget, writeRates } = this.#known
     const { size, counts } = this.#usage
@@ -70,7 +75,7 @@ export class OwnLimits {
   /**
    * Call it before a put. Removals need no check. Throws `ROLLCALL_LIMIT_EXCEEDED`.
    *
-   * @param isUrgent - the rate does not apply. For a service or a lever, the memory does not either
+   * @param isUrgent - skips the limit on the rate. For a service or an entry of the library, it skips all limits
    */
   admit(entry: Content, previous?: Content, isUrgent = false): void {
     const { budget, holdings, membership, writeRates } = this.#known

@@ -54,7 +54,9 @@ export class Refusals {
     else refusal.peers.set(unprovenBy, until)
   }
 
-  /** Whether there is more than the word of one peer on one occasion. */
+  /**
+   * Whether the excess is believed: the owner itself has shown it, or more than one frame was refused. A single peer's frame may be made up.
+   */
   isConfirmed(owner: NodeId): boolean {
     const refusal = this.#refusals.get(owner)
     return refusal !== undefined && (refusal.isProven || refusal.count > 1)

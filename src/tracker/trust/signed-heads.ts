@@ -21,7 +21,7 @@ export class SignedHeads {
   /** Heads with a valid signature. */
   readonly #checked = new WeakSet<SignedHead>()
 
-  /** @param limit - largest number of owners. Above it, `dropOldest` drops the one that was not heard for longest */
+  /** @param limit - largest number of owners. Above it, the one that was not heard for longest is dropped, but owners never met go first */
   constructor(transport: Transport, limit: number, hasMet: (node: NodeId) => boolean) {
     this.#transport = transport
     this.#limit = limit
@@ -81,7 +81,7 @@ export class SignedHeads {
   }
 }
 
-/** Whether `head` says more than `known`. The last head of an incarnation stays. */
+/** Whether `head` says more than `known`. A goodbye (`left`) is newer than any other head of its incarnation. */
 function isNewer(head: SignedHead, known: SignedHead): boolean {
   const difference = compareHeads(head, known)
   if (head.incarnation === known.incarnation && head.left !== known.left) return head.left

@@ -9,7 +9,9 @@ export const STUB_BYTES = 112
 export const isOfApplication = (write: Write<Json>): boolean =>
   write.kind === 'put' && kindOf(write.topic) === 'application'
 
-/** A stub has no topic, and the size of its entry as its meta. No decoded write looks like that. */
+/**
+ * A stub stands for an entry whose content was dropped. It has no topic, and the entry's size as its meta. No decoded write looks like that.
+ */
 export const isStub = (write: Write<Json>): boolean => write.kind === 'put' && write.topic === ''
 
 /** Estimated memory of an entry, or of the one that a stub stands for, bytes. */

@@ -11,7 +11,7 @@ import { fullSizeOf } from './stubs.ts'
 export interface Usage {
   readonly size: Size
   readonly counts: Record<EntryKind, number>
-  /** No entry of the application has more bytes. */
+  /** Upper bound for the size of one entry of the application, bytes. */
   largest: number
 }
 
@@ -45,10 +45,10 @@ export function usageOfExcerpt({ writes, leftOut }: ExcerptWrites): Usage {
 }
 
 /**
- * The usage after a delta. The size of an entry that was left out is unknown, so it ends as the largest one. Then the result
- * is never too high, and cannot keep out entries that would fit (C3).
+ * The usage after a delta. If the delta changes or removes an entry that was left out, its size is unknown, so `largest` is subtracted.
+ * Then the result is never too high, and cannot keep out entries that would fit (C3).
  *
- * @param leftOutUpTo - a ref up to this one is left out, unless it is held
+ * @param leftOutUpTo - a ref up to this one that is not in the replica counts as an entry that was left out
  */
 export function usageAfter(
   before: Usage,
@@ -59,7 +59,7 @@ export function usageAfter(
   const [size, counts] = [{ ...before.size }, { ...before.counts }]
   const usage = { size, counts, largest: before.largest }
   for (const write of writes) {
-    // A ref is the version of the first write of its entry. So this write is new, and no entry can have its ref.
+    // If the ref equals the version, this write creates the entry. So there is no previous one to look up.
     const previous = write.ref === write.version ? undefined : entries.get(write.ref)
     if (previous !== undefined) countEntry(usage, previous, -1)
     else if (write.ref <= leftOutUpTo && counts.application > 0)

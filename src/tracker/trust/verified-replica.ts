@@ -102,7 +102,7 @@ export class VerifiedReplica {
     return this.#replica.receive(node, frame, isRepair)
   }
 
-  /** Removes entries that the owner still has. Returns undefined for an unknown owner. */
+  /** Makes the copy partial: removes entries here, although the owner still has them. Returns undefined for an unknown owner. */
   drop(node: NodeId, isDropped: (put: Write<Json>) => boolean): Received<Json> | undefined {
     const owner = this.#owners.get(node)
     if (owner === undefined) return undefined
@@ -112,7 +112,7 @@ export class VerifiedReplica {
     return this.#replica.receive(node, snapshotAt(owner.head, kept), true)
   }
 
-  /** The owner published these entries, but nobody can prove that to others. Its next snapshot replaces them. */
+  /** The owner published these entries with an invalid signature, so they cannot be passed on. Its next snapshot replaces them. */
   distrust(node: NodeId): void {
     const owner = this.#owners.get(node)
     if (owner !== undefined) owner.isDiverged = true

@@ -59,7 +59,7 @@ export class WriteRates {
 
   /**
    * Whether the owner may bring its entries to this version now. A new incarnation counts as the writes of a whole
-   * second. Otherwise an owner could evade the limit by one for each write.
+   * second. Otherwise an owner could evade the limit by starting a new incarnation for each write.
    */
   take(owner: NodeId, incarnation: number, version: number): boolean {
     const { clock, maxWritesPerSecond } = this.#options
