@@ -33,8 +33,8 @@ export function copyMeta(meta: unknown, maxBytes: number): Json {
 }
 
 /**
- * Like `copyMeta`, but a value that has `toJSON` is replaced by its result. It only stops at a meta that no entry can have,
- * not even after an urgent write. The write checks the exact size.
+ * Like `copyMeta`, but a value that has `toJSON` is replaced by its result. The size check is rough: it refuses only a meta that is too
+ * large even for an urgent write. The write checks the exact size later.
  */
 export const applyToJson = (meta: unknown, maxBytes: number): Json =>
   copyAndMeasure(meta, {

@@ -46,15 +46,15 @@ export interface EnginePorts {
   readonly warn: (line: string) => void
 }
 
-/** How far the writes of this node and of others have come. */
+/** What the layers above may ask about the replica, and about the writes that this node has not sent yet. */
 export interface Progress {
   readonly ownEntry: (ref: number) => Entry<Json> | undefined
   readonly headOf: (node: NodeId) => Head
-  /** Whether no beat has had this version of this node yet. */
+  /** Whether the write of this node with this version has not been sent in a beat yet. */
   readonly isUnsent: (version: number) => boolean
-  /** Whether this node leaves out entries of one that is up. */
+  /** Whether this node has only a partial copy of some owner that is up, because it has reached `maxReplicaBytes`. */
   readonly isFull: () => boolean
-  /** The same for one node. */
+  /** Whether this owner is up, and this node has only a partial copy of its entries. */
   readonly lacksEntriesOf: (node: NodeId) => boolean
   readonly canAddNote: (part?: number) => boolean
 }
@@ -99,7 +99,10 @@ export class Engine {
   readonly #ticker: Ticker
   readonly #load: Load
   readonly #repairs: RepairQueue
-  /** A broadcast period, or a part of it if verdicts cannot wait so long. */
+  /**
+   * Time between two ticks: a broadcast period, or a part of it. Each tick checks which members are down, and that must happen at least
+   * eight times in `downPeriodMs`.
+   */
   readonly #tickMs: number
   /** Problems that came up during the start, when nobody could listen yet. */
   readonly #earlyProblems: TrackerEvents['problem'][0][] = []
@@ -225,9 +228,10 @@ export class Engine {
     const delayMs = random.next() * broadcastPeriodMs
     this.#periodAt = clock.now() + delayMs
     this.#ticker.start(delayMs % this.#tickMs)
-    // Connections that were made during the start were ignored until now.
+    // The event `connected` is ignored during the start, so the neighbours that have connected meanwhile are handled here.
     for (const peer of transport.neighbours()) this.#connected(peer)
-    // A seed may start a moment after this node. The usual back-off could delay the next dial until after the warning that it is alone.
+    // A seed may start a moment after this node. With the usual back-off, this node could warn that it is alone before it dials that seed
+    // again.
     this.seedSearch.begin(ALONE_MS)
     this.knowledge.take({ is: 'changed' })
   }
@@ -428,8 +432,8 @@ export class Engine {
   }
 
   /**
-   * A peer knows `incarnation`, which is a later one, or knows that the current one left. Continues in a higher one,
-   * unless another process uses this node's id.
+   * A peer has shown a signed head of this node's id that is later than its own, or that has `left`. That happens if the clock was set
+   * back before a restart. Continues in a higher incarnation, unless another process uses this node's id.
    */
   #refute(incarnation: number): void {
     const { writer } = this.#self
@@ -440,7 +444,7 @@ export class Engine {
       return
     }
     const change = writer.reincarnate(next)
-    // Before the listeners run, because they may flush.
+    // The broadcaster must know of the new incarnation before the listeners run, because a listener may call `flush`.
     this.#broadcaster.newIncarnation()
     this.#entries.reportNewIncarnation(change)
   }

@@ -57,7 +57,7 @@ export class FailureDetector {
     this.#membership = membership
     this.#lists = new NeighbourLists(options.transport)
     this.prober = this.#createProber()
-    // The parts below need each other. So those that are made first reach the later ones through this class.
+    // The parts below need each other. A part that is created earlier gets callbacks, which look up the later part when they run.
     const parts = { ...ports, lists: this.#lists, ping: this.prober.ping, ticks: ports.ticker }
     this.#requests = new BeatRequests(options, membership, {
       ...parts,
@@ -190,8 +190,9 @@ export class FailureDetector {
   }
 
   /**
-   * Waits until the neighbours have read the goodbye, which the answer to a later ping shows. A neighbour that stops too may have
-   * no other way for its own goodbye. So this node also waits for each one that it has passed on meanwhile.
+   * Waits until the neighbours have read the goodbye: it pings each one after the goodbye, and the pong proves that. A neighbour that
+   * stops at the same time may depend on this node to forward its goodbye. So the pings are repeated if more goodbyes have arrived.
+   * It does not wait in a cluster in which no node beats rarely.
    *
    * @param leaving - the nodes whose goodbyes have arrived since this one began to stop
    */

@@ -34,7 +34,7 @@ export interface TrackerInternals {
   readonly pubsub: PubSubPort
   /** Writes a warning to the log of the node. */
   readonly warn: (line: string) => void
-  /** Whether this node is behind because the writes of another one do not arrive. */
+  /** Tells whether the entries of an owner that is up are out of date here, because its writes do not arrive. */
   readonly stalled: StalledOwners
   /** What each monitor tracks. */
   readonly monitored: Pick<MonitoredEntries, 'get' | 'topicsOf'>

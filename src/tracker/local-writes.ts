@@ -29,7 +29,7 @@ export class LocalWrites {
   track(monitor: Monitor, topic: string, key: string, meta: unknown): number {
     this.#checkOpen()
     checkEntryKey(monitor, topic, key, this.#options.maxKeyBytes)
-    // A low `maxMetaBytes` must not stop the reports of statuses.
+    // A candidacy of presence gets extra room. If a low `maxMetaBytes` refused it, this node could not report the statuses of users.
     const spareBytes = topic === CANDIDACY_TOPICS.status ? URGENT_META_BYTES : 0
     const copy = copyMeta(meta, this.#options.maxMetaBytes + spareBytes)
     // Copying the meta may have run getters of the caller, which may have closed the tracker or the monitor.

@@ -257,7 +257,8 @@ export const wireLimits = (options: ResolvedTrackerOptions): WireLimits => ({
   // A `$node` entry needs this size even if the application allows less for its own metas.
   maxMetaBytes: Math.max(options.maxMetaBytes, WIRE_LIMITS.maxMetaBytes) + URGENT_META_BYTES,
   maxKeyBytes: options.maxKeyBytes,
-  // The snapshot of a full owner must fit. A character counts as one byte of memory, and has up to three in UTF-8.
+  // The snapshot of an owner that uses its whole share, a quarter of `maxReplicaBytes`, must fit. It can be three times as large
+  // on the wire: a character counts as one byte of memory, but has up to three bytes in UTF-8.
   maxAssembledBytes: Math.max(WIRE_LIMITS.maxAssembledBytes, options.maxReplicaBytes),
   // A snapshot has all entries of a node. A longer delta has at most all writes in a log that is cut at twice
   // `maxLogWrites`.

@@ -46,7 +46,7 @@ export interface DialState {
   readonly nextInMs: number
   /** Why the last dial failed, for people. */
   readonly lastFailure: string | undefined
-  /** @internal Its host accepted the last dial, which then timed out. So the way is open, and the process is only slow. */
+  /** @internal The host accepted the last dial, which then timed out. So no firewall blocks it, and the process is only slow. */
   readonly isSlow?: true
 }
 
@@ -58,9 +58,9 @@ export interface SeedState {
   readonly isOwn: boolean
   /** Why the last attempt failed, for people. Undefined if it did not fail. */
   readonly lastFailure: string | undefined
-  /** @internal Says for people that DNS does not answer for its name. The attempt may still be running. */
+  /** @internal A message for people, set if DNS does not answer for the name of the seed. The attempt may still be running. */
   readonly dnsFailure?: string
-  /** @internal It has neither failed nor led to a neighbour. */
+  /** @internal The seed has no result yet: it has neither failed nor led to a neighbour. */
   readonly isPending?: true
   /** @internal What its last attempt found, if that was no other process: only this node, or nothing. */
   readonly found?: 'self' | 'nothing'
@@ -113,23 +113,26 @@ export interface TransportEvents {
   notSubscribed(peer: NodeId): Promise<void>
   /** For reports only: something failed with a peer, a seed or a file. `where` is a node id, an address or a path. */
   problem(where: string, error: RollcallError): void
-  /** @internal The transport stretches its time-outs by it, and tells it how long handshakes take. */
+  /** @internal The measured load of this node. The transport lengthens its time-outs under load, and reports how long handshakes take. */
   readonly load?: Load
   /** @internal Whether this node and the peer have agreed to close their connection. Then neither dials the other. */
   isReleased?(peer: NodeId): boolean
 }
 
-/** @internal What the tracker can ask of the choice of the connections. */
+/** @internal In a large cluster, the transport connects to only some chosen peers. Through this, the tracker reads and changes that choice. */
 export interface Links {
   /** Whether this node would dial the peer again, as a seed or as a chosen peer. */
   isWanted(peer: NodeId): boolean
-  /** If the peer is a seed, others take its place among the chosen peers. Returns true when all of those are connected. */
+  /**
+   * Prepares to release a seed: other peers are chosen in its place. Returns true when each chosen peer is connected or keeps failing.
+   * False if the peer is no seed, or must be kept.
+   */
   replace(peer: NodeId): boolean
   /** Dials a released seed again: at once if `isUrgent`, and otherwise within the longest back-off. */
   reclaim(peer: NodeId, isUrgent: boolean): void
   /** The peers whose hosts refuse or drop the dials of this node. */
   blockedPeers(): readonly NodeId[]
-  /** No neighbour answers. So further ones must not wait for load to end. */
+  /** Called when no neighbour answers. Dials the chosen peers soon, even under load, which usually delays new connections. */
   hurry(): void
 }
 
@@ -184,8 +187,9 @@ export interface Transport extends SparseForwarding, AccessControl, Joining, Dia
    * A node has these addresses. They replace earlier ones. The transport keeps a connection to the node; in a large
    * cluster only to some of the nodes.
    *
-   * @param source - the neighbour that told of them. The addresses may be invented, so each source has a share of the dials
-   * @param waitMs - one of both nodes may need so long to receive all entries. A dial should wait, unless there is no neighbour
+   * @param source - the neighbour that told of them. They may be invented, so the dials that one source can cause are limited
+   * @param waitMs - how long a first sync of either node may take. A handshake would slow that sync down, so the dial should wait
+   * this long, unless this node has no neighbour
    */
   learn(peer: NodeId, addresses: readonly string[], source?: NodeId, waitMs?: number): void
   /** Stops dialling a node that left, was purged, or was replaced at its addresses. */
@@ -221,8 +225,8 @@ interface SparseForwarding {
 /** A capability of a transport: it controls who may connect, and that can change while the node runs. */
 export interface AccessControl {
   /**
-   * Another number whenever `allows` may answer differently. Optional: without it, `allows` is called for each known node
-   * in every broadcast period.
+   * A number that changes whenever `allows` may answer differently. Optional: without it, `allows` is called for each known node in every
+   * broadcast period.
    */
   readonly accessVersion?: number | undefined
   /** Undefined if the transport does not control who may connect. Optional, for diagnosis. */
@@ -245,8 +249,8 @@ export interface Joining {
   /** @internal Dials the seeds at which nothing listens, without waiting for their back-off. */
   dialClosedSeeds?(): void
   /**
-   * @internal Defined if it is not enough for readiness to meet any node. Resolves when enough nodes accept this one, or when
-   * the transport stops. Never rejects.
+   * @internal If defined, meeting one node does not make this node ready, because its other seeds may refuse it. Resolves when enough
+   * nodes accept this one, or when the transport stops. Never rejects.
    */
   readonly untilAccepted?: (() => Promise<void>) | undefined
 }
@@ -255,7 +259,7 @@ export interface Joining {
 interface Dialling {
   /**
    * Addresses and nodes that do not answer, and seeds that have not answered yet. Optional, for diagnosis. While a transport of
-   * your own lists a node that is up, all beats of this node take every path.
+   * your own lists a node that is up, all beats of this node are forwarded to every neighbour, and not only to a few.
    */
   dials?(): readonly DialState[]
   /**

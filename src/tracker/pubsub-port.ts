@@ -6,13 +6,13 @@ import type { PubSubEnd } from './membership/node-entry.ts'
 import type { Channel, Transport } from './ports.ts'
 import type { Report } from './types.ts'
 
-/** An end that another node lists in its `$node` entry. */
+/** A sender or a receiver of a pubsub (an end), as another node lists it in its `$node` entry. */
 export interface ListedEnd extends PubSubEnd {
   readonly node: NodeId
   readonly status: Member['status']
 }
 
-/** How this node stands with one member of a name. The own node is one too, if it receives. */
+/** The state of the messages from this node to one member of the pubsub `name`. This node is such a member too, if it receives. */
 export interface PubSubLink {
   readonly name: string
   readonly node: NodeId
@@ -21,7 +21,7 @@ export interface PubSubLink {
   readonly waitingBytes: number
   /** For how long the oldest of them has waited. A healthy member confirms within about two broadcast periods. */
   readonly behindMs: number
-  /** Given up here for that member. */
+  /** Messages for that member that this node has dropped. */
   readonly dropped: number
   /** A socket of their own, or a stream of the transport. Undefined if there is no channel now, and for the own node. */
   readonly way: 'socket' | 'stream' | undefined
@@ -62,7 +62,7 @@ export interface PubSubLoss {
 /** The code of `rollcall/pubsub` that runs on a node. None of its methods throws. */
 export interface PubSubDriver {
   accept(peer: NodeId, channel: Channel): void
-  /** The ends of other nodes or the neighbours may have changed. Unlike events, it goes on while the node closes. */
+  /** The ends of other nodes or the neighbours may have changed. Unlike the tracker's events, it is also called while the node closes. */
   changed(): void
   /** Like `changed`, for the ends that one node has just listed. */
   described(ends: readonly ListedEnd[]): void
@@ -83,8 +83,8 @@ export interface PubSubParts {
 }
 
 /**
- * Where `rollcall/pubsub` plugs into a node. Its state hangs on the node and not on a module, so two copies of the package share
- * it. A node that never creates a pubsub loads none of that code.
+ * Where `rollcall/pubsub` plugs into a node. The state of the pubsubs is stored here and not in a module, so two copies of the package in
+ * one process share it. A node that never creates a pubsub loads none of that code.
  */
 export class PubSubPort {
   readonly parts: PubSubParts
@@ -93,7 +93,7 @@ export class PubSubPort {
   readonly counts = { sent: 0, received: 0, lost: 0, dropped: 0, gaps: 0 }
   /** The members to which this node has had no stream for a long time, although they are up. */
   readonly unreached = new Set<NodeId>()
-  /** They get the losses of one turn together, in the next turn. They must not throw. */
+  /** Called with the losses of one turn of the event loop, in the next turn. They must not throw. */
   readonly lossListeners = new Set<(loss: PubSubLoss) => void>()
   readonly #known: KnownNodes
 

@@ -30,7 +30,7 @@ import { TopicReaders } from './watch/topic-readers.ts'
 import type { TopicWatch, TopicWatchOptions } from './watch/types.ts'
 import { Watch } from './watch/watch.ts'
 
-/** The part of the time until `closeBy` that is kept for the goodbye, ms. */
+/** `close` stops waiting for its hooks this long before the deadline of `closeBy`, so that there is time to send the goodbye, ms. */
 const GOODBYE_MS = 500
 
 /** A new meta, or a function that returns it from the current one. */
@@ -149,7 +149,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     return this.#engine.limits.shares
   }
 
-  /** @internal For the console, which must not block the process for so long. */
+  /** @internal For the console. It limits how long typed code may block the process, so that other nodes do not take this one down. */
   get downPeriodMs(): number {
     return this.#options.downPeriodMs
   }
@@ -342,7 +342,10 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     return () => void this.#dependents.delete(dependent)
   }
 
-  /** @internal Makes `close` await `work` after the event `close`. It gets the time of `closeBy`. Returns a function that ends this. */
+  /**
+   * @internal Makes `close` await `work` after the event `close`. `work` gets the deadline that `closeBy` has set. Returns a function
+   * that removes `work` again.
+   */
   awaitAtClose(work: (deadline: number) => Promise<void>): () => void {
     this.#lastWork.add(work)
     return () => void this.#lastWork.delete(work)

@@ -75,7 +75,7 @@ export interface Diff {
 
 /** Runs when a node begins to close. `finish` runs before the goodbye, and may still write. */
 export type CloseHook = () => {
-  /** In between, the node exchanges writes with its neighbours. */
+  /** If true, the node and its neighbours exchange their missing writes before `finish` runs, for at most `leaveTimeoutMs`. */
   readonly exchanges?: boolean
   /** The goodbye waits for this. It must not reject. */
   readonly work?: Promise<void>

@@ -5,7 +5,10 @@ import type { Tracker } from '../tracker.ts'
 import { describeSeeds, describeUnfinishedSync, FIRST_SYNC_ADVICE } from './join-progress.ts'
 import type { Warning } from './repeated-warnings.ts'
 
-/** Warns when a node that was told to join stays alone, after its start or after it lost the others. Returns the end. */
+/**
+ * Warns when a node that was told to join stays alone, after its start or after it lost the others. Returns a function that stops the
+ * checks.
+ */
 export function warnWhenAlone(
   { tracker, clock }: Pick<LocalNode, 'tracker' | 'clock'>,
   warn: (warning: Warning) => void,
@@ -32,6 +35,6 @@ export function warnWhenAlone(
   }
 }
 
-/** How far a node has come that knows no other node yet. Undefined if it is connected to none. */
+/** Describes the unfinished first sync of a node that knows no other node yet. Undefined if it has no neighbour. */
 export const describeFirstSync = (tracker: Tracker): string | undefined =>
   describeUnfinishedSync(internalsOf(tracker).views.neighbours().length, tracker.diagnostics())

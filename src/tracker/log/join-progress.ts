@@ -1,13 +1,13 @@
 import { MAX_SYNC_MS } from '../../core/knowledge/state.ts'
 import type { SeedDiagnostics, TrackerDiagnostics } from '../diagnostics/diagnostics.ts'
 
-/** Enough to see the reason, and still one line. */
+/** Seeds that a warning lists: enough to show why the join fails, and few enough for one line. */
 const MAX_SEEDS = 3
 
 export const FIRST_SYNC_ADVICE =
   'If this goes on, check the speed and the MTU of the link, and the load of both nodes'
 
-/** How far a node has come that has `count` neighbours, but knows no other node yet. Undefined for 0. */
+/** Describes the unfinished first sync of a node that has `count` neighbours, but knows no other node yet. Undefined if `count` is 0. */
 export function describeUnfinishedSync(
   count: number,
   { traffic, syncFailures }: TrackerDiagnostics,

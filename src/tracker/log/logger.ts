@@ -67,7 +67,7 @@ interface Pino {
 
 /** Every logger of pino has this documented property. */
 const PINO = Symbol.for('pino.serializers')
-/** `console` and winston would take the next argument as the value for it. A path such as `/caf%c3%a9` has one. */
+/** A format placeholder. `console` and winston would use the next argument, the error, as its value. The path `/caf%c3%a9` contains `%c`. */
 const PLACEHOLDER = /%[cdfijoOs%]/
 
 /**
@@ -78,7 +78,7 @@ const PLACEHOLDER = /%[cdfijoOs%]/
 export function logError(tracker: object, text: string, error: unknown): void {
   const logger = LOGGERS.get(tracker)
   try {
-    // Any other value may be a request or a response, with secrets in its fields.
+    // Only an `Error` is passed to the logger. Any other thrown value may be a request or a response, with secrets in its fields.
     if (logger !== undefined && logger !== STDERR_LOGGER && isError(error)) {
       writeError(logger, hidePasswords(text), maskedError(error))
       return

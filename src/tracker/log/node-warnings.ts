@@ -31,7 +31,7 @@ const ADVICE: Partial<Record<RollcallErrorCode, string>> = {
   ROLLCALL_STATE_FILE: 'Check the path and its permissions. The node works without the file',
 }
 
-/** A limit refuses the entry that does not fit, so a little of it stays free. */
+/** From this share on, a limit counts as still exceeded. The share may never reach 1, because the entry that does not fit is refused. */
 const FULL_SHARE = 0.99
 
 /** A seed that restarts is back within this time, and the back-off of its dials has passed too. */
@@ -53,7 +53,8 @@ export function warnOfProblems(
   const silentSeeds = new BoundedMap<string, Timer>(MAX_FAILED_PEERS, (_, timer) => timer.cancel())
   const onProblem = ({ where, error }: TrackerEvents['problem'][0]): void => {
     if (isDialOfDeadNode(nodeInfo(where), error)) return
-    // Processes that start together come up in any order, and a seed that restarts is back soon.
+    // An unreachable seed is logged only if it still fails after a wait. Processes that start together come up in any order, and a seed
+    // that restarts is back soon.
     if (error.code === 'ROLLCALL_PEER_UNREACHABLE' && nodeInfo(where) === undefined) {
       const check = (): void => {
         silentSeeds.delete(where)
@@ -64,7 +65,8 @@ export function warnOfProblems(
       silentSeeds.set(where, clock.setTimer(check, isStarting ? ALONE_MS : RESTART_MS))
       return
     }
-    // A peer that stops can end a sync before its goodbye arrives. A fault of the network makes the next sync fail too.
+    // The first failed sync with a peer is not logged, because a peer that stops can end a sync before its goodbye arrives. A fault of
+    // the network makes a later sync fail too, and that one is logged.
     if (error.code === 'ROLLCALL_SYNC_FAILED') {
       const firstAt = firstFailedAt.get(where) ?? clock.now()
       firstFailedAt.set(where, firstAt)
@@ -143,7 +145,10 @@ function isDialOfDeadNode(node: NodeInfo | undefined, { code, message }: Rollcal
   return reason === 'refused' || reason === 'replaced'
 }
 
-/** How the last failure of a dial begins if it contradicts a problem: a port answers again, or no longer does. */
+/**
+ * For each problem, the texts of a later failed dial which show that the problem is over. For example, a peer whose port answers is no
+ * longer unreachable, even if the dial then fails because of another secret.
+ */
 const CONTRADICTIONS: Partial<Record<RollcallErrorCode, RegExp>> = {
   ROLLCALL_PEER_UNREACHABLE: /^(?:refused|other-identity|other-secret):/,
   ROLLCALL_PEER_REFUSED: /^unreachable:/,

@@ -4,7 +4,7 @@ import type { ProblemDetails } from './logger.ts'
 /** Times between two lines about one cause, ms. The last one repeats. */
 const DISTANCES_MS = [60_000, 600_000, 3_600_000] as const
 
-/** Causes of one kind that are logged at the same time. More lines would help nobody. */
+/** Most causes of one kind that are logged at the same time. For all further ones, a single line says that there are more. */
 export const MAX_CAUSES = 32
 
 export interface Warning {
@@ -23,7 +23,7 @@ interface Cause {
   /** When the cause began, ms on the clock. */
   since: number
   reportedAt: number
-  /** Lines until now, which determine the distance to the next one. */
+  /** Lines logged so far. Their number selects the wait before the next line from `DISTANCES_MS`. */
   lines: number
   /** Reports since the last line. */
   repeats: number
@@ -33,9 +33,8 @@ interface Cause {
 }
 
 /**
- * Logs each cause at once, and then at growing distances while it goes on: after 1 min, 10 min and each hour. A cause
- * that returns after a pause is logged at once too, but the distances continue to grow. After a longer pause it is
- * forgotten.
+ * Logs each cause at once, and then at growing intervals while it goes on: after 1 min, 10 min and each hour. A cause that returns after
+ * a quiet interval is logged at once too, but its intervals continue to grow. After a second quiet interval it is forgotten.
  */
 export class RepeatedWarnings {
   readonly #clock: Clock
@@ -94,7 +93,10 @@ export class RepeatedWarnings {
     this.#kinds.clear()
   }
 
-  /** Forgets a cause that was not reported lately, such as the address of a dead node. It must not hide a new one. */
+  /**
+   * Forgets one cause that was not reported for a minute, such as the address of a dead node. Otherwise old causes would fill
+   * `MAX_CAUSES`, and a new one would not be logged.
+   */
   #dropStale(causes: Map<string, Cause>): boolean {
     const stale = [...causes.values()].find(
       ({ reportedAt }) => this.#clock.now() - reportedAt >= DISTANCES_MS[0],

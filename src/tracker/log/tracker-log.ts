@@ -8,7 +8,7 @@ import { warnOfProblems } from './node-warnings.ts'
 import { RepeatedWarnings } from './repeated-warnings.ts'
 import { describeStart } from './start-line.ts'
 
-/** Lines per second about nodes that come and go, and how long a burst may be. A broken node must not fill the disk. */
+/** Limits the lines about nodes that come and go, so that a broken node cannot fill the disk. A burst may use the lines of `burstSeconds`. */
 const NODE_LINES = { perSecond: 10, burstSeconds: 1_000 }
 
 /** Writes the log of a tracker without a registry, until it closes. */

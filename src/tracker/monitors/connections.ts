@@ -8,7 +8,7 @@ export interface Ending {
   readonly hasEnded: boolean
   /** Calls back at the end. Returns a function that cancels this. */
   listen(callback: () => void): () => void
-  /** The connection below. Set if its end would cause no event here. */
+  /** The underlying connection, such as the TCP socket of a response. Set only if the object emits no event when that connection ends. */
   readonly carrier?: object | undefined
 }
 
@@ -50,7 +50,8 @@ const REFUSAL_POLL_MS = 250
  */
 export function endingOf(source: object): Ending | undefined {
   if (isResponse(source)) {
-    // A response that waits behind another one on its connection has no socket yet, and misses its close.
+    // With HTTP pipelining, a response that waits behind another one has no socket yet, and emits no `close` if the client leaves. So the
+    // socket of its request is followed too.
     const carrier = source.socket === null ? source.req.socket : undefined
     const hasEnded = source.writableEnded || (source.stream ?? source).destroyed === true
     return { reason: 'close', hasEnded, listen: listenTo(source, 'close'), carrier }
@@ -85,14 +86,17 @@ const isSocketIo = (source: unknown): source is SocketIoSocket =>
 function endingOfSocketIo(socket: SocketIoSocket): Ending {
   const listen = socket.connected ? listenTo(socket, 'disconnect') : listenToConnecting(socket)
   if (socket.connected || socket.active === true) return { reason: 'disconnect', hasEnded: false, listen }
-  // A socket in a middleware is not connected either. The documented interface cannot tell it from one that has ended, but
-  // Socket.IO 4 replaces `join` at the end.
+  // `connected` is false both for a socket that is still in a middleware and for one that has ended. The documented interface cannot tell
+  // them apart. But when a socket ends, Socket.IO 4 gives it an own property `join`.
   const hasEnded =
     socket.conn === undefined || socket.conn.readyState === 'closed' || Object.hasOwn(socket, 'join')
   return { reason: 'disconnect', hasEnded, listen, carrier: socket.conn }
 }
 
-/** A socket that a middleware refuses emits no `disconnect`, and its connection may stay open for another namespace. */
+/**
+ * Polls until the socket has connected or ended. A socket that a middleware refuses emits no `disconnect`, and its connection may stay
+ * open for another namespace.
+ */
 const listenToConnecting =
   (socket: SocketIoSocket): Ending['listen'] =>
   (callback) => {

@@ -132,7 +132,7 @@ function stateOfUdp(socket: UdpSocket): 'unbound' | 'bound' | 'closed' {
   }
 }
 
-/** Closes a monitor whose connection has ended. The event of that can wait for a slow client without a limit. */
+/** Closes a monitor whose connection has ended, without waiting for the event `close`. A slow client can delay that event without limit. */
 export function closeIfEnded(state: MonitorState): void {
   const { source } = state
   const ending = source && endingOf(source)

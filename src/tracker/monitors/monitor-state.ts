@@ -21,7 +21,7 @@ export class MonitorState {
 
   /** What the monitor follows, until it closes. */
   source: object | undefined
-  /** Those of `beforeClose`. */
+  /** The dependents that `beforeClose` has added. They are called before all others. */
   #early: Set<Dependent> | undefined
   #first: Dependent | undefined
   #later: Set<Dependent> | undefined
@@ -85,7 +85,7 @@ export class MonitorState {
     return () => void this.untie(dependent)
   }
 
-  /** As `onClose`, without memory for each monitor. */
+  /** Like `onClose`, but allocates no closure. So one dependent can be tied to many monitors cheaply. */
   tie(dependent: Dependent): void {
     if (this.isObserved) (this.#later ??= new Set()).add(dependent)
     else this.#first = dependent

@@ -9,13 +9,16 @@ import { usageOf } from '../trust/usage.ts'
 /** Where arriving frames get their memory. */
 export interface FrameSink {
   readonly budget: MemoryBudget
-  /** The frame goes on without its entries of the application. */
+  /** The frame's entries of the application do not fit into the budget. The frame is still received, with stubs in their place. */
   overflow(): void
   /** A frame exceeds a limit. It is dropped, and the sync goes on. */
   refuse(owner: NodeId, bytes: number, why: string): void
 }
 
-/** Collects the chunks of a frame within the memory budget. Without room, the entries of the application become stubs. */
+/**
+ * Collects the chunks of a frame within the memory budget. If there is no room, each entry of the application is replaced by a stub,
+ * which has no content but is enough to check the digest.
+ */
 export class ArrivingFrame {
   readonly #sink: FrameSink
   readonly #assembler: ChunkAssembler
@@ -46,7 +49,7 @@ export class ArrivingFrame {
       this.#assembler.drop()
       this.release()
     }
-    // The other parts of this frame follow.
+    // Only the last chunk of a frame has a head. Until that one arrives, the further chunks of the dropped frame are skipped.
     this.#dropped = head === undefined ? owner : undefined
     return undefined
   }
@@ -58,7 +61,7 @@ export class ArrivingFrame {
     this.#hasStubs = false
   }
 
-  /** Undefined if not even its stubs fit. */
+  /** Reserves memory for the chunk, and returns it, with stubs if necessary. Undefined if it does not fit even with stubs. */
   #fit(chunk: ChunkMessage): ChunkMessage | undefined {
     const { budget } = this.#sink
     const { size, counts } = usageOf(chunk.writes)

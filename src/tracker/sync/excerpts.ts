@@ -11,9 +11,9 @@ import type { ResolvedTrackerOptions } from '../options.ts'
 import { kindOf } from '../trust/entry-kinds.ts'
 import type { Arriving } from '../trust/memory-budget.ts'
 
-/** Every node forwards an excerpt. So an owner publishes no more than this on average, however often it is asked. */
+/** Every node forwards an excerpt. So an owner publishes at most this many bytes of excerpts per ms on average, however often it is asked. */
 const BYTES_PER_MS = 100
-/** An id with its tag and length, bytes. */
+/** Size of one requested owner in a heartbeat: its id, and the tag and length of the field, bytes. */
 const REQUEST_BYTES = WIRE_LIMITS.maxOwnerBytes + 3
 
 /** The parts of an excerpt. Gossip delivers them in any order. */
@@ -25,15 +25,18 @@ interface Parts {
 }
 
 /**
- * Asks owners by gossip for their services and entries of the library, and answers such requests. Gossip is signed by its
- * author, so it also passes nodes whose partial copies prove nothing (C1, J7).
+ * Asks owners by gossip for their services and entries of the library, and answers such requests. A full node with a partial copy cannot
+ * pass on these entries in a sync, because they do not match the digest. It can forward gossip, which the owner signs (C1, J7).
  */
 export class Excerpts {
   readonly #options: ResolvedTrackerOptions
   readonly #known: KnownNodes
   readonly #broadcaster: Broadcaster
   readonly #toAsk = new Set<NodeId>()
-  /** Only their excerpts are taken. That of another owner could replace a whole copy which a sync is about to update. */
+  /**
+   * The owners that this node has asked. An excerpt that another node asked for is ignored: it could replace a whole copy by a partial
+   * one, although a sync is about to update that copy.
+   */
   readonly #awaited = new Set<NodeId>()
   readonly #arriving = new Map<NodeId, Parts>()
   #isAsked = false
@@ -121,7 +124,7 @@ export class Excerpts {
 
   /** Returns the length of the message. */
   #publish(addition: Parameters<typeof encodeHeartbeat>[1]): number {
-    // A head with unsent writes would show a gap to all nodes.
+    // Sends the pending writes first. Otherwise the head in this heartbeat would be ahead of them, and all nodes would see a gap.
     this.#broadcaster.flush()
     const message = encodeHeartbeat(this.#broadcaster.head(), addition)
     if (message.length <= this.#options.maxFrameBytes) void this.#broadcaster.send(message)

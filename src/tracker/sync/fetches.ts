@@ -8,13 +8,16 @@ import type { ResolvedTrackerOptions } from '../options.ts'
 import type { TimedChannel } from './timed-channel.ts'
 
 /**
- * If the writes of an owner are missing for longer, a second peer may try, although the first one makes progress. That one
- * may have the slower link, or may withhold them. The time doubles with each try, ms.
+ * If a sync has not brought the frame of an owner after this time, a second peer is asked too, even if the first one still sends bytes.
+ * The first one may have a slower link, or may withhold the frame. The time doubles with each try, ms.
  */
 const OVERDUE_AFTER_MS = 10_000
-/** Two syncs that fetch the same owner are compared whenever the earlier one has received so many bytes. */
+/** If two syncs fetch the same owner, their speeds are compared each time the earlier one has received this many more bytes. */
 const LAP_BYTES = 16 * 1024
-/** The later one goes on only if it is so many times as fast. Otherwise both probably share one slow link. */
+/**
+ * A later sync that is behind the earlier one goes on only if it is this many times as fast. Otherwise both probably share one slow link,
+ * and only slow each other down.
+ */
 const MIN_SPEED_UP = 3
 
 /** One sync, as a source of frames. */
@@ -24,15 +27,18 @@ export class Fetch {
   hasEnded = false
   /** Whether it was aborted because another sync brings its frames. */
   isNeedless = false
-  /** Whether the peer sent data that was of no use. Then its bytes are no sign that a frame comes. */
+  /**
+   * Whether the peer sent data that this node had to drop, such as an unknown message or entries above a limit. Further bytes then do not
+   * show that a usable frame is coming.
+   */
   isWasteful = false
-  /** What the peer says of itself. */
+  /** The head that the peer offered for itself, with its flags such as `isBehind`. */
   ownHead: OfferedHead | undefined
-  /** The owners that it waits for, with the heads that its peer offered. */
+  /** The owners whose frames this sync still waits for, with the heads that its peer offered. */
   readonly owners = new Map<NodeId, Head>()
-  /** Later syncs for the same owners, with the bytes of both at the last comparison. */
+  /** The duplicates: later syncs that fetch one of the same owners. Each has the received bytes of both syncs at the last comparison. */
   readonly #duplicates = new Map<Fetch, { readonly own: number; readonly theirs: number }>()
-  /** A peer that offered later writes of one of the owners meanwhile. */
+  /** A peer that offered later writes of an owner while this sync was fetching that owner. It is asked when this sync has ended. */
   successor: NodeId | undefined
 
   /** @param received - called whenever bytes have arrived */
@@ -52,7 +58,7 @@ export class Fetch {
     })
   }
 
-  /** Aborts the duplicates that are behind, and not clearly faster. */
+  /** Aborts each duplicate that has received fewer bytes than this sync, unless it is at least `MIN_SPEED_UP` times as fast. */
   #judgeDuplicates(): void {
     const own = this.channel.receivedBytes
     for (const [duplicate, before] of this.#duplicates) {
@@ -115,7 +121,10 @@ export class Fetches {
     return [...fetches].some(({ channel, isWasteful }) => !isWasteful && channel.receivedBytes >= LAP_BYTES)
   }
 
-  /** A sync has stalled after this time without a byte: when a probe counts as late, unless its link is known to be slower. */
+  /**
+   * The time without a byte after which a sync counts as stalled: half a probe time-out, as for a late probe. On a slow link it is
+   * longer: twice the longest pause that this sync has had.
+   */
   stalledAfterMs({ channel }: Fetch): number {
     return Math.max((this.#options.probeTimeoutMs * this.#load.stretch) / 2, 2 * channel.longestPauseMs)
   }
@@ -127,7 +136,8 @@ export class Fetches {
    * @returns the wants without the owners that another sync brings
    */
   assign(fetch: Fetch, wants: readonly Want[], heads: readonly OfferedHead[]): Want[] {
-    // A sync that has failed may still compare the rest of its heads.
+    // A sync compares heads over several turns of the event loop, and may fail in between. Nothing would release owners assigned after
+    // that.
     if (fetch.hasEnded) return []
     const offers = new Map(heads.map(({ owner, head }) => [owner, head]))
     return wants.filter(({ owner }) => this.#assign(fetch, owner, offers.get(owner) ?? NO_HEAD))
@@ -159,7 +169,10 @@ export class Fetches {
     return true
   }
 
-  /** A peer must not keep an overdue owner for itself by useless data, or by one new sync after the other. */
+  /**
+   * Whether this sync may keep other peers from being asked for the owner. Once the writes are overdue, it may not if its peer has sent
+   * useless data, or has already failed to deliver. Otherwise that peer could block the owner for ever, with one new sync after another.
+   */
   #isCredible({ peer, isWasteful }: Fetch, owner: NodeId): boolean {
     const since = this.#missingSince(owner)
     if (since === undefined || this.#now - since <= OVERDUE_AFTER_MS) return true

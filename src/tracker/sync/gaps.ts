@@ -1,9 +1,12 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 
-/** How long the gap of an owner that comes back is urgent, ms. That is time for twenty hops. */
+/** For this long, the gap of a returning owner is retried without back-off, ms. At one sync in 250 ms, that is enough for twenty hops. */
 const RETURN_MS = 5_000
-/** After a referral, other neighbours are asked first. Otherwise one small node would make all connect to all. */
+/**
+ * After a referral, so many syncs with neighbours are tried before the owner is dialled. Otherwise one full node, which sends referrals
+ * for many owners, would make all nodes connect to each other.
+ */
 const TRIES_BEFORE_DIAL = 2
 
 interface Gap {
@@ -13,10 +16,10 @@ interface Gap {
   shownAt: number
   /** Syncs that were started for it. */
   tries: number
-  /** A peer has only a partial copy. All others may have no more. */
+  /** A peer has only a partial copy of the owner. The other neighbours may have no whole copy either, so the owner itself is asked too. */
   isReferred: boolean
   wasDialled: boolean
-  /** When this node last turned to the owner itself. */
+  /** When `#askOwner` last ran for this gap without being skipped. */
   askedAt: number
 }
 
@@ -27,7 +30,10 @@ export interface GapPorts {
   readonly isReturning: (owner: NodeId) => boolean
   /** The owner is not fetched before this time, because it exceeds a limit or is gone. */
   readonly pausedUntil: (owner: NodeId) => number
-  /** Whether a partial copy lacks a delta, which it takes from the owner alone. */
+  /**
+   * Whether this node has a partial copy that misses writes. It cannot check a delta for such a copy, so it accepts one only from the
+   * owner.
+   */
   readonly needsOwner: (owner: NodeId) => boolean
   readonly connect: (owner: NodeId) => void
   readonly askByGossip: (owner: NodeId) => void
@@ -75,7 +81,10 @@ export class Gaps {
     return this.#ports.isBehind(owner) ? this.#gaps.get(owner)?.since : undefined
   }
 
-  /** Undefined if no gap needs a sync. `since`: when a peer last showed missing writes. `isUrgent`: one has had no sync yet. */
+  /**
+   * Undefined if no gap needs a sync. `since`: when a peer last showed missing writes, from which the back-off counts. `isUrgent`: a gap
+   * has had no sync yet, or its owner is returning.
+   */
   need(): { readonly since: number; readonly isUrgent: boolean } | undefined {
     let [since, isUrgent] = [-Infinity, false]
     for (const [owner, gap] of this.#open()) {
@@ -86,8 +95,8 @@ export class Gaps {
   }
 
   /**
-   * The peer for the gap that has had the fewest syncs. The one that showed the writes takes turns with a random neighbour, for
-   * which this returns undefined.
+   * Chooses the peer of the next sync, for the gap that has had the fewest syncs. The tries alternate between the peer that showed the
+   * missing writes and a random neighbour. Undefined means a random neighbour.
    */
   nextPeer(neighbours: readonly NodeId[]): NodeId | undefined {
     const open = this.#open()
@@ -107,16 +116,20 @@ export class Gaps {
   }
 
   /**
-   * A neighbour offers an owner only when it is up there. So after a network split, owners come up hop by hop, and growing
-   * pauses would delay each hop more than the one before.
+   * Whether the gap is retried without back-off. A neighbour offers an owner only once the owner is up at that neighbour. So after a
+   * network split, an owner comes up one hop after another. With back-off, each hop would wait longer than the one before.
    */
   #isReturning(owner: NodeId, { since }: Gap): boolean {
     return this.#now - since < RETURN_MS && this.#ports.isReturning(owner)
   }
 
-  /** A connection comes first. Gossip costs every node, and brings no entries of the application. */
+  /**
+   * Gets the writes from the owner itself. It tries a connection first, and asks for an excerpt by gossip only after a dial has not
+   * helped. Every node must forward an excerpt, and it has no entries of the application.
+   */
   #askOwner(owner: NodeId, gap: Gap, neighbours: readonly NodeId[]): void {
-    // Other gaps may cause many turns. The pauses of the loop are up to a tenth shorter than a period.
+    // This runs in each turn of `SyncLoop` for any gap, so each owner needs a back-off of its own. The factor 0.8 allows for the loop's
+    // jitter: its pauses are up to a tenth shorter, and a turn that comes a little early must not be skipped.
     if (this.#now - gap.askedAt < 0.8 * Math.max(this.#options.broadcastPeriodMs, gap.askedAt - gap.shownAt))
       return
     gap.askedAt = this.#now

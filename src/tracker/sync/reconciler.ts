@@ -84,9 +84,9 @@ export class Reconciler {
   }
 
   /**
-   * Heads to offer to a peer: of this node, and of every owner that is up and complete here. With the head of another
-   * owner, the peer would show an old state of it. A node that is probably gone is left out too, because a new peer would
-   * trust it.
+   * Heads to offer to a peer: of this node, and of every owner that is up and of which no known write is missing here. If writes were
+   * missing, the peer would show an old state of that owner. An owner that is probably dead is left out too, because a new peer would
+   * show it as up.
    */
   heads(): OfferedHead[] {
     const { holdings, directory } = this.#known
@@ -147,8 +147,8 @@ export class Reconciler {
   }
 
   /**
-   * Checks the signatures of heads that say more than is known here. Others can at most make this node ask for a frame,
-   * whose head is checked in any case. Throws `ROLLCALL_FRAME_INVALID`.
+   * Checks the signatures of the heads that tell this node something new. Any other head can at most make it ask for a frame, and the
+   * head of a frame is always checked. Throws `ROLLCALL_FRAME_INVALID`.
    */
   #check(heads: readonly OwnedHead[]): void {
     for (const owned of heads) {
@@ -184,7 +184,8 @@ export class Reconciler {
       const { incarnation, version } = head
       const direct = owner === peer
       const toExceed = this.#known.membership.incarnationToExceed(owner, incarnation)
-      // The incarnation of a peer is too low if its clock was set back. After this answer it continues in a higher one.
+      // The offered incarnation is over, so the peer gets the proof. Either the owner has left, or the peer itself has restarted with too
+      // low an incarnation, because its clock was set back. With the proof, it continues in a higher one.
       if (toExceed !== undefined && (direct || this.#known.membership.hasLeft(owner, incarnation))) {
         const proof = this.#known.signedHeads.proof(owner)
         if (proof !== undefined) later.push({ owner, head: proof })
@@ -227,7 +228,10 @@ export class Reconciler {
     return peer === owner ? held : undefined
   }
 
-  /** The peer knows of later writes, but cannot send them. Its addresses never replace those that the owner signed. */
+  /**
+   * The peer knows of later writes, but has only a partial copy and cannot send them. So it gives the owner's addresses. They are not
+   * signed, so they are used only if this node has no verified copy of the owner.
+   */
   #learnReferral(peer: NodeId, { owner, head }: OwnedHead, addresses: readonly string[]): void {
     const { signedHeads, membership, verified } = this.#known
     signedHeads.add({ owner, head })

@@ -5,9 +5,9 @@ import type { Joining } from '../ports.ts'
 const PERIOD_MS = 1_000
 
 /**
- * While a call or `serve` waits, and on a member of a pubsub, this dials each seed at which nothing listens once a second. The usual
- * back-off grows to 30 s. So a call would time out before its node found a seed that has restarted, and a job that joins through that
- * seed would miss the members. The transport chooses the seeds that are worth it.
+ * Dials each seed at which nothing listens once a second: after the start, while a call or `serve` waits, and while this node has a
+ * receiver of a pubsub. The usual back-off grows to 30 s. With it, a call would time out before its node found a seed that has restarted.
+ * And a short job that joins through that seed would not find the receivers. The transport chooses which seeds to dial.
  */
 export class SeedSearch {
   readonly #clock: Clock
@@ -30,13 +30,13 @@ export class SeedSearch {
     return () => void this.#seekers.delete(seeker)
   }
 
-  /** Whether it goes on although nobody waits. */
+  /** Sets whether the search goes on without any caller of `begin`. That is so while this node has a receiver of a pubsub. */
   keep(isKept: boolean): void {
     this.#isKept = isKept
     this.resume()
   }
 
-  /** Call it when a seed may have fallen silent. */
+  /** Starts the timer again if there is a seed to dial. Call it when the state of a seed has changed. */
   resume(): void {
     if (this.#timer === undefined && this.#isNeeded())
       this.#timer = outsideRequests(() => this.#clock.setTimer(() => this.#dial(), PERIOD_MS))

@@ -30,7 +30,10 @@ export class StalledOwners {
     this.#isDownloading = isDownloading
   }
 
-  /** Call it once in each broadcast period. It counts these calls, so that a pause of this process does not count. */
+  /**
+   * Call it once in each broadcast period. Time is measured by counting these calls, so a pause of this process does not look like a
+   * stall.
+   */
   tick(): void {
     const lacks = new Map<NodeId, Lack>()
     for (const { node, status } of this.#known.membership.all()) {

@@ -6,7 +6,10 @@ import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Gaps } from './gaps.ts'
 import type { SyncCause } from './sync-counts.ts'
 
-/** Shortest time between two turns, ms. While a cluster forms there are gaps of many owners, and one sync fills all of them. */
+/**
+ * Shortest time between two turns, ms. While a cluster forms, gaps of many owners appear in quick succession. With this pause, one sync
+ * fills many of them.
+ */
 const MIN_PAUSE_MS = 250
 /** Longest time between two turns while writes are missing or syncs fail, ms. */
 const MAX_RETRY_MS = 30_000
@@ -23,8 +26,8 @@ export interface SyncLoopPorts {
 }
 
 /**
- * Decides when this node starts a sync, and with whom. One sync repairs whatever is missing, so all reasons share one loop, which
- * takes a turn and then pauses:
+ * Decides when this node starts a sync, and with whom. One sync repairs whatever is missing, so all reasons share one loop. It
+ * starts one sync, which is called a turn, and then pauses:
  *
  * - While nothing is missing, the pause is `syncPeriodMs`. This is the anti-entropy of the cluster.
  * - When something is found missing, the next turn comes after `MIN_PAUSE_MS`.
@@ -64,13 +67,13 @@ export class SyncLoop {
     return this.#running
   }
 
-  /** Syncs with this very peer as soon as there is room. */
+  /** Syncs with this peer without waiting for a turn, as soon as `maxConcurrentSyncs` allows it and no own sync with the peer runs. */
   add(peer: NodeId, cause: SyncCause): void {
     if (!this.#queued.has(peer)) this.#queued.set(peer, cause)
     this.#startQueued()
   }
 
-  /** The peer needs no sync for this cause any more, or for none at all. */
+  /** Cancels the queued sync with the peer. With `cause`, it does so only if the sync was queued for that cause. */
   delete(peer: NodeId, cause = this.#queued.get(peer)): void {
     if (this.#queued.get(peer) === cause) this.#queued.delete(peer)
   }
@@ -86,14 +89,17 @@ export class SyncLoop {
     this.#newsAt = this.#now
   }
 
-  /** A sync has ended, whoever started it. Syncs that ran at the same time count as one. */
+  /**
+   * A sync has ended, whoever started it. One that began before the last failure does not change the count of failures. So a fault that
+   * breaks several syncs at once lengthens the back-off only once.
+   */
   ended(startedAt: number, hasFailed: boolean): void {
     const { count, at } = this.#failures
     if (startedAt > at) this.#failures = hasFailed ? { count: count + 1, at: this.#now } : { count: 0, at }
     this.wake(0)
   }
 
-  /** Looks after this time whether a turn is due. Call it once in each broadcast period, and when the gaps change. */
+  /** Checks after `ms` whether a turn is due, unless an earlier check is planned. Call it when the gaps change. */
   wake(ms: number): void {
     const at = this.#now + ms
     if (this.#isClosed || at >= (this.#next?.at ?? Infinity)) return
@@ -123,18 +129,20 @@ export class SyncLoop {
     const urgent = this.#hurry?.cause ?? (need?.isUrgent === true ? 'gap' : undefined)
     const earliestAt = this.#turnAt + MIN_PAUSE_MS * load.stretch
     const { count, at: failedAt } = this.#failures
-    // One failure is no sign of load: its peer may have died.
+    // Backs off after failures. An urgent sync does so only after the second one in a row: the first peer may simply have died.
     if (count > (urgent === undefined ? 0 : 1)) {
       const pauseMs = backoff(firstMs, Math.max(firstMs, MAX_RETRY_MS), count - 1)
       return { at: Math.max(this.#turnAt, failedAt) + jittered(pauseMs, this.#chance), cause: 'retry' }
     }
-    // To wait for as long as the reason has lasted doubles the pause with each turn.
+    // A back-off without a counter: the pause is the time from `since` to the last turn. So if a gap was 3 s old at the last turn, the
+    // next turns come when it is 6 s and 12 s old.
     const after = (lastAt: number, since: number, mostMs: number): number =>
       lastAt + Math.min(mostMs, Math.max(firstMs, lastAt - since)) * (1 - JITTER * this.#chance)
     const periodicAt = Math.min(
       after(this.#periodicAt, -Infinity, Math.max(this.#options.broadcastPeriodMs, periodMs())),
-      // Nothing is known to be missing, and the only neighbour may be a busy seed. So load counts twice, and other newcomers go
-      // first: one sync after the last of them finds all that gossip has missed.
+      // After the start, or after news of unknown nodes, extra syncs come at growing intervals. They are not urgent, and the only
+      // neighbour may be a busy seed. So `load.stretch` applies twice to the first pause, and the sync waits while other nodes are
+      // starting. One sync after the last start finds all that gossip has missed.
       Math.max(
         after(Math.max(this.#turnAt, this.#newsAt), this.#newsAt - firstMs * load.stretch, Infinity),
         this.#now + load.untilCalmMs,
@@ -149,7 +157,7 @@ export class SyncLoop {
     const { transport, random, maxConcurrentSyncs } = this.#options
     const neighbours = transport.neighbours()
     const free = neighbours.filter((peer) => !this.#running.has(peer))
-    // The end of a sync brings the next look.
+    // If no sync can start, no timer is needed: the loop checks again when a running sync ends, and in each broadcast period.
     if (this.#isClosed || free.length === 0 || this.#running.size >= maxConcurrentSyncs) return
     const hurry = this.#hurry
     const chosen =

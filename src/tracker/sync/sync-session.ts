@@ -16,8 +16,8 @@ import { ArrivingFrame, type FrameSink } from './arriving-frame.ts'
  */
 export const CHUNK_BYTES = 64 * 1024
 /**
- * Later chunks grow, because each message costs libp2p about 0.5 ms. They grow by this part of the bytes that were sent, so
- * the receiver has compiled its code by then.
+ * Later chunks are larger, because each message costs libp2p about 0.5 ms. A chunk may exceed `CHUNK_BYTES` by this fraction of the bytes
+ * sent so far. So large chunks come only when the receiver has compiled its decoding code.
  */
 const CHUNK_GROWTH = 1 / 8
 const MAX_CHUNK_BYTES = 160 * 1024
@@ -25,12 +25,12 @@ const MAX_CHUNK_BYTES = 160 * 1024
 /** Messages up to this size share a turn of the event loop, bytes. */
 const SMALL_BYTES = 4 * 1024
 /**
- * Heads or small messages that a sync handles in one turn of the event loop. Each may need a signature check. Those of 1,000
- * nodes take 200 ms of CPU (measured), and a peer may offer ten times as many.
+ * Heads or small messages that a sync handles in one turn of the event loop. Each may need a signature check. The checks for 1,000 nodes
+ * take 200 ms of CPU (measured), and a peer may offer ten times as many heads.
  */
 export const OWNERS_PER_TURN = 16
 
-/** In place of a message that is not sent. */
+/** Passed to `#endTurn` for a want that gets no frame. So a long list of such wants does not block the event loop either. */
 const NOTHING = new Uint8Array()
 
 /** What a sync session needs from its node. */
@@ -276,13 +276,13 @@ class IncomingList<T> {
     this.#complete.catch(() => undefined)
   }
 
-  /** Waits for the last part, and hands the list over. The heads of a large cluster must not stay until the sync ends. */
+  /** Waits for the last part, returns the list and forgets it. Otherwise the heads of a large cluster would use memory until the sync ends. */
   async take(): Promise<readonly T[]> {
     await this.#complete
     return this.#items.splice(0)
   }
 
-  /** @param hasOthers - whether the message has something else too, so that its part of the list may be empty */
+  /** @param hasOthers - whether the message also has proofs (`later`). Then its part of this list may be empty */
   add(items: readonly T[], more: boolean, limit: number, hasOthers = false): void {
     if (this.isComplete) throw outOfOrder('a second list')
     if (items.length === 0 && !hasOthers && more) throw outOfOrder('an empty part that is not the last')

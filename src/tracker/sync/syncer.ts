@@ -32,7 +32,10 @@ const CONNECT_TIMEOUT_MS = 1_000
 const MAX_GAP_DELAY_MS = 50
 /** Syncs of peers that may wait for others to end. Further ones are aborted, and the peers try again later. */
 const MAX_WAITING = 256
-/** Accepted syncs of one peer. A peer starts one at a time, but may have lost the connection of the last one. */
+/**
+ * Most syncs that are accepted from one peer at a time. A peer runs only one, but if it has lost the connection, its earlier sync may
+ * still seem to run here.
+ */
 const MAX_PER_PEER = 2
 
 /** Errors of a peer that broke the protocol. They are reported as `rejected`, and all others as `problem`. */
@@ -56,11 +59,14 @@ export interface SyncerParts {
   readonly report: Report
 }
 
-/** Runs the syncs that `SyncLoop` starts, and those of peers. Of these, it runs `maxConcurrentSyncs` at a time. */
+/** Runs the syncs that `SyncLoop` starts, and those that peers start. At most `maxConcurrentSyncs` of the peers' syncs run at a time. */
 export class Syncer {
   readonly counts = new SyncCounts()
   readonly stalled: StalledOwners
-  /** Whether a peer has offered its heads just after a pause of its own. Its times of silence then say nothing about the owners. */
+  /**
+   * Whether a peer has offered its heads just after its process was paused. It heard nobody during the pause, so a high `silentMs` in
+   * those heads does not show that an owner is dead.
+   */
   hasMetPausedPeer = false
   readonly #options: ResolvedTrackerOptions
   readonly #reconciler: Reconciler
@@ -269,7 +275,7 @@ export class Syncer {
       this.#loop.ended(startedAt, false)
     } catch (error) {
       if (!fetch.isNeedless) this.#failed(peer, cause, error)
-      // A peer repeats its own sync. This node does so too only if it was waiting for frames.
+      // If the peer started the failed sync, the peer retries it. This node then retries too only if it was still waiting for frames.
       if (!fetch.isNeedless && (cause !== 'incoming' || fetch.owners.size > 0))
         this.#loop.ended(startedAt, true)
     }
@@ -298,7 +304,7 @@ export class Syncer {
         this.#load.observe(this.#now - startedAt, peer)
       },
       compareHeads: (heads) => {
-        // The peer itself may be unknown, too. That says nothing about others.
+        // Only unknown nodes other than the peer count as news. A new peer alone is no sign that this node misses further nodes.
         const known = this.#membership.size + (this.#membership.get(peer) === undefined ? 1 : 0)
         const { wants, later } = reconciler.compareHeads(peer, heads)
         if (this.#membership.size > known) this.#loop.heardNews()
@@ -332,7 +338,9 @@ export class Syncer {
       refuse: (owner, bytes, why) => {
         fetch.isWasteful = true
         reconciler.refuse(peer, owner, bytes, why)
-        // An excerpt needs no stubs. The unsigned frame of another peer must not cost visible entries.
+        // The frame did not fit even with stubs. An excerpt needs none, so it may fit. But it would remove the owner's visible entries of
+        // the application, and the dropped frame was never verified. So it is requested only if the owner itself sent the frame, or if
+        // the owner's entries are hidden anyway.
         if (hasOverflowed && (peer === owner || !this.#known.replica.isVisible(owner)))
           this.#excerpts.ask(owner)
       },

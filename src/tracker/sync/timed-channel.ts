@@ -27,14 +27,14 @@ export class TimedChannel implements Channel {
   #idleTimer: Timer | undefined
   /** When bytes were last sent or received, on the clock. */
   lastProgressAt: number
-  /** The longest time without progress, among those that have ended. */
+  /** The longest time between two moments of progress. A pause that still lasts does not count. */
   longestPauseMs = 0
   receivedBytes = 0
   /** Stretches the time-out. */
   load: Load = NO_LOAD
   /** Called after `receivedBytes` has grown. */
   onReceived: (() => void) | undefined
-  /** When the channel is aborted, if no further bytes come. Each byte moves it back. */
+  /** When the channel falls below `MIN_RATE`, if no further bytes move. Each byte postpones this by `1 / MIN_RATE` ms. */
   #dueAt: number
 
   constructor(
@@ -122,7 +122,7 @@ export class TimedChannel implements Channel {
     return (this.load.stretch - 1) * this.#timeoutMs
   }
 
-  /** Progress only moves the deadline back. So the timer is set again when it fires, and not for each message. */
+  /** Progress can only postpone the deadline. So the timer is set again when it fires, and not for each message. */
   #startTimeout(): void {
     const { lastProgressAt } = this
     const dueAt = this.#dueAt
@@ -134,7 +134,7 @@ export class TimedChannel implements Channel {
     const endsAt = Math.max(now, Math.min(dueAt, idleAt) + extraMs)
     const onExpiry = (): void => {
       const hasProgress = this.lastProgressAt > lastProgressAt || this.#dueAt > dueAt
-      // A stall of this process must not lower the rate of the peer.
+      // If the timer fired late, this process was blocked and could not read. That time must not count against the rate of the peer.
       this.#dueAt += Math.max(0, this.#clock.now() - endsAt)
       if (hasProgress || this.#extraMs > extraMs + 1) this.#startTimeout()
       else this.abort(new RollcallError('ROLLCALL_SYNC_FAILED', what))

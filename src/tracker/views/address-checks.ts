@@ -4,13 +4,13 @@ import type { Deadlines } from './deadlines.ts'
 
 /** Nodes whose addresses are checked for one view. */
 const MAX_CHECKS = 16
-/** A view waits so long for a new check. A later view has the result. */
+/** A view waits at most this long for a new check. If the check takes longer, its result appears in a later view. */
 const WAIT_MS = 200
-/** A lost first packet is sent again after 1 s. */
+/** A check gets at least this time. TCP sends a lost first packet again after 1 s, and one lost packet must not count as a failure. */
 const MIN_TIMEOUT_MS = 1_150
-/** Requests repeat a check at most once in this time. A failure is checked sooner, because it may be over. */
+/** How long a result is reused before a request for a view checks again. A failure is checked again sooner, because it may be over. */
 const REPEAT_MS = { accepted: 5_000, failed: 1_000, pending: 1_000 }
-/** An older failure says nothing about the present. */
+/** While a new check runs, the view still shows the last failure if it is younger than this. */
 const RECENT_MS = 15_000
 
 /** `pending`: there is no answer yet. */
@@ -37,7 +37,7 @@ export class AddressChecks {
     this.#deadlines = deadlines
   }
 
-  /** The results by node. A check without an answer within `probeTimeoutMs` has failed. Never rejects. */
+  /** The results by node. A check has failed if it has no answer within `probeTimeoutMs`, or `MIN_TIMEOUT_MS` if longer. Never rejects. */
   async results(): Promise<ReadonlyMap<NodeId, Dial>> {
     const { clock, transport, probeTimeoutMs } = this.#options
     const failing = (transport.dials?.() ?? []).map(({ where }) => where)
@@ -59,7 +59,8 @@ export class AddressChecks {
     const last = this.#checks.get(node)
     const ageMs = now - (last?.startedAt ?? -Infinity)
     if (last !== undefined && (last.isRunning || ageMs < REPEAT_MS[last.dial ?? 'pending'])) return last
-    // The new check may begin at the second survey of an examination. So a recent failure stays until it has a result.
+    // The doctor asks for the views twice, to confirm a finding, and the second request may start a new check. That view would show
+    // `pending` and lose the finding. So a recent failure stays until the new check has a result.
     const dial = last?.dial === 'failed' && ageMs < RECENT_MS ? 'failed' : 'pending'
     const check: Check = { startedAt: now, dial, isRunning: true }
     started.push(this.#run(node, check))

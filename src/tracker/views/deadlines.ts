@@ -2,7 +2,7 @@ import { RollcallError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
 
-/** One error for all, because to create one takes long. */
+/** All aborts share this error, because creating an error with its stack trace is slow. */
 const OVER = new RollcallError('ROLLCALL_SYNC_FAILED', 'the time for the view is over')
 
 /** Gives work a signal that aborts after a time, or at `close`. */

@@ -2,7 +2,10 @@ import { BoundedMap } from '../../base/bounded-map.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { PubSubLoss } from '../pubsub-port.ts'
 
-/** With so many runs, a further one leaves out its member. So the losses of one pubsub for 200 members share a run. */
+/**
+ * Once there are this many runs, new runs do not name the member (`node`). So if one pubsub loses messages for 200 members, the rest of
+ * them share one run.
+ */
 const MAX_RUNS_WITH_MEMBER = 32
 const MAX_RUNS = 256
 

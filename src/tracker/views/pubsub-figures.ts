@@ -5,11 +5,14 @@ import type { ViewedLink, ViewedPubSubs } from '../../wire/view-pubsubs.ts'
 import type { PubSubPort } from '../pubsub-port.ts'
 import { LossRuns } from './loss-runs.ts'
 
-/** A healthy member confirms within two broadcast periods, by default 3 s. It is behind after three, but not before this. */
+/**
+ * A member counts as behind if a message has waited for three broadcast periods, and at least for this long. A healthy member confirms
+ * within two periods, by default 3 s.
+ */
 const MIN_BEHIND_MS = 5_000
 /** A view lists a loss for so long. */
 const RECENT_LOSS_MS = 600_000
-/** A node has at most 64 names at a time, but may use further ones in turn. */
+/** A node has at most 64 names of pubsubs at a time, but it may close some and open others, so more names are counted. */
 const MAX_COUNTED_NAMES = 256
 
 /** The part of this node's view that is about its pubsubs. */
@@ -17,7 +20,7 @@ export class PubSubFigures {
   readonly #port: PubSubPort
   readonly #clock: Clock
   readonly #recent: LossRuns
-  /** By name. */
+  /** Number of messages that this node has missed, by the name of the pubsub. */
   readonly #lost = new BoundedMap<string, number>(MAX_COUNTED_NAMES)
 
   constructor(port: PubSubPort, clock: Clock) {
@@ -60,7 +63,7 @@ export class PubSubFigures {
   }
 }
 
-/** A view that is too long loses its last links. */
+/** A view that is too long loses its last links. So the links with a problem come first. */
 function rankOf({ behind, dropped, waiting, way }: ViewedLink): number {
   if (behind) return 0
   if (dropped > 0) return 1

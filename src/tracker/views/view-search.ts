@@ -5,11 +5,11 @@ import { VIEW_LIMITS } from '../../wire/view-message.ts'
 import type { Route } from './ask-view.ts'
 import type { ExaminedNode, NoAnswerReason } from './types.ts'
 
-/** Requests that wait for their answer. */
+/** Most requests that may wait for their answers at the same time. */
 const MAX_REQUESTS = 24
 /** Routes that are tried for one node. A node on the way may be faulty. */
 const MAX_ROUTES = 3
-/** Nodes that are asked although only other nodes know them. They may be invented. */
+/** Most nodes to ask that this node does not know, but that a view lists as neighbours. A faulty node could invent any number of them. */
 const MAX_UNKNOWN_NODES = 32
 
 export interface SearchPorts {
@@ -31,7 +31,7 @@ interface Target {
 
 /**
  * Collects the views of all nodes, breadth first. Each view lists neighbours, which are then asked through that node. So no
- * new connection is needed. Cost: one request for each node, and at most `MAX_ROUTES`.
+ * new connection is needed. Cost: one request for each node, or up to `MAX_ROUTES` if requests fail.
  */
 export class ViewSearch {
   readonly #self: NodeId
@@ -94,7 +94,7 @@ export class ViewSearch {
     const result = await this.#ports.ask(route)
     this.#requests--
     target.isBusy = false
-    // A broken route says less about the node than an earlier result.
+    // `unreachable` only says that this route is broken. It must not replace the result of an earlier route, such as `busy` or `timeout`.
     if (result !== 'unreachable' || target.tried === 1) target.result = result
     if (typeof result === 'string') this.#enqueue(target)
     else if (route.length <= VIEW_LIMITS.maxPathNodes)

@@ -21,7 +21,7 @@ import { reportFault, requestView, useChannel, type ViewAnswer } from './view-st
 const MAX_STREAMS_PER_PEER = 48
 /** Open view streams of all neighbours. Each holds at most one view. */
 const MAX_STREAMS = 256
-/** Own views for one neighbour, and for all. An examination needs two. */
+/** How often this node sends its own view: to one neighbour, and to all together. One run of the doctor asks for it up to twice. */
 const VIEWS_PER_SECOND = { peer: 5, all: 15 }
 /** Bytes that this node passes on for one neighbour, counted as the sum of `maxBytes`. That is two surveys a second. */
 const RELAY_BYTES_PER_SECOND = 12 * 1024 * 1024

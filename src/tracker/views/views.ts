@@ -15,7 +15,10 @@ import type { ExaminedNode, NoAnswerReason, ServicesView, Survey, UnansweredNode
 import { ViewSearch } from './view-search.ts'
 import { ViewServer } from './view-server.ts'
 
-/** All views of a survey together. The nodes get equal shares. A message of the console may have 8 MiB. */
+/**
+ * Size limit of all views of a survey together, of which each node gets an equal share. The result must fit into a message of the
+ * console, which may have 8 MiB.
+ */
 const SURVEY_BYTES = 6 * 1024 * 1024
 
 const WHY: Readonly<Record<NoAnswerReason, string>> = {
@@ -91,7 +94,7 @@ export class Views {
       isKnown: (node) => known.has(node),
       allows: (node) => transport.allows(node),
       hasTime: () => clock.now() < endsAt,
-      // Half of the time, so that a second route can be tried.
+      // One request gets at most half of `timeoutMs`, so that there is time to try a second route.
       ask: (route) =>
         this.deadlines.within(Math.min(timeoutMs / 2, endsAt - clock.now()), (signal) =>
           askView(this.#options, this.#ports.report, route, maxBytes, signal),
@@ -112,7 +115,7 @@ export class Views {
     this.deadlines.close()
   }
 
-  /** Only nodes that this one knows. Others may be invented, or may have left. */
+  /** Lists the nodes without a view, but only those that this node knows. A node that only a view names may be invented, or may have left. */
   #unanswered(results: ReadonlyMap<NodeId, ExaminedNode | NoAnswerReason>): UnansweredNode[] {
     return this.#ports.nodes().flatMap((node) => {
       const result = results.get(node.id) ?? 'unreachable'

@@ -35,7 +35,8 @@ export class TopicReaders {
   /** Gives a reader the entries of a topic, and then each change. Returns a function that ends this. */
   add(topic: string, reader: Reader): () => void {
     let isRemoved = false
-    // The caller may be a listener of an event. Then the entries include changes whose diffs are still to come.
+    // Waits for a microtask, because the caller may be a listener of an event. The list could then already include changes whose diffs
+    // are still queued, and the reader would get those changes twice.
     queueMicrotask(() => {
       if (isRemoved) return
       const joins = this.#list(topic)

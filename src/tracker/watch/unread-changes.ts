@@ -4,8 +4,8 @@ import type { EntryUpdate } from '../types.ts'
 import type { TopicChange } from './types.ts'
 
 /**
- * Merges the changes that a loop has not read. It holds at most the entries that the loop knows and the present ones,
- * however many changes there were.
+ * Merges the changes that a `for await` loop has not read yet. However many changes there were, it holds at most the entries that the
+ * loop has already read (those that it "knows") and the present ones.
  */
 export class UnreadChanges {
   readonly #topic: string
@@ -26,7 +26,7 @@ export class UnreadChanges {
       if (known !== undefined) this.#gone.add(known)
     }
     for (const { entry, previous } of updates) this.#unknown.set(entry, this.#knownVersionOf(previous))
-    // A node that was down comes back with the same entries.
+    // A node that was down comes back with the same entry objects. If the loop has not read their leave yet, leave and join cancel out.
     for (const entry of joins) if (!this.#gone.delete(entry)) this.#unknown.set(entry, undefined)
   }
 
