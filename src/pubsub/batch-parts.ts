@@ -28,7 +28,7 @@ export class BatchParts {
     }
     if (chosen.length === 0) return undefined
     if (chosen.length === batch.count) return batch
-    // Memory of its own, so that the limit of a queue holds for what that queue keeps alive.
+    // Not from Node's buffer pool: a slice would keep the whole pool alive, so a queue could hold more memory than `maxQueueBytes`.
     const records = Buffer.allocUnsafeSlow(bytes)
     let at = 0
     for (const index of chosen) at += batch.records.copy(records, at, starts[index], starts[index + 1])

@@ -10,7 +10,7 @@ export interface Batch {
   readonly at: number
 }
 
-/** A batch without records stands for messages that were dropped before they got into a queue. */
+/** A hole is a batch without records. It stands for `count` messages that were dropped because their turn exceeded `maxQueueBytes`. */
 export const isHole = ({ records }: Batch): boolean => records.length === 0
 
 /** The memory of a batch without its records, roughly. */
@@ -43,7 +43,10 @@ export class BatchQueue {
     return this.recordBytes + BATCH_COST_BYTES * this.#batches.length
   }
 
-  /** Drops the oldest batches above the limit, but never the new one. Returns how many of their messages were not taken. */
+  /**
+   * Adds a batch, and drops the oldest ones while the queue exceeds `maxBytes`, but never the new one. Returns the number of dropped
+   * messages that were not taken. Those that were taken have been sent, and may still arrive.
+   */
   push(batch: Batch, maxBytes: number): number {
     if (this.bytes < maxBytes / 2) this.isOverflowing = false
     this.#batches.push(batch)
@@ -59,7 +62,7 @@ export class BatchQueue {
     return dropped
   }
 
-  /** Counts messages that were dropped before they got here. The queue must be empty. */
+  /** Uses up the numbers of messages that were dropped before they got here, so the receiver sees a gap. The queue must be empty. */
   skip(count: number): void {
     this.first = this.next = this.end += count
   }
@@ -69,7 +72,7 @@ export class BatchQueue {
     return this.#batches.peekAt(this.#taken)
   }
 
-  /** The batch stays here until it is confirmed. */
+  /** Returns the next batch to send. It stays in the queue until it is confirmed, so it can be sent again if the channel breaks. */
   take(): Batch | undefined {
     const batch = this.peek()
     if (batch !== undefined) this.#taken++
@@ -96,7 +99,7 @@ export class BatchQueue {
     this.release(this.first)
   }
 
-  /** Resolves when all messages that are here now have left, or at `release`. */
+  /** Resolves when all messages that are here now are confirmed or dropped, or at `release`. Undefined if the queue is empty. */
   emptied(): Promise<void> | undefined {
     const { first, end } = this
     if (first === end) return undefined

@@ -9,17 +9,17 @@ const NO_RECORDS = Buffer.alloc(0)
 export interface BatchWriterParts {
   /** Gets each batch when it is complete. */
   readonly hand: (batch: Batch) => void
-  /** The same text for the name and the id of a node. */
+  /** Turns the name of a node into its id, so that messages to the name and to the id count against the same queue. */
   readonly memberOf: (to: string) => string
 }
 
-/** Collects the messages of one turn of the event loop in batches, for as long as a queue can hold them. */
+/** Collects the messages of one turn of the event loop in batches. Once they would exceed `maxQueueBytes`, it drops the rest of the turn. */
 export class BatchWriter {
   readonly #clock: Clock
   readonly #hand: BatchWriterParts['hand']
   readonly #memberOf: BatchWriterParts['memberOf']
   readonly #turn = new TurnBytes()
-  /** The numbers of the messages that this turn has dropped, by the option `to`. */
+  /** How many messages this turn has dropped, by the option `to`. */
   readonly #omitted = new Map<string | undefined, number>()
   #isFull = false
   #scratch: Buffer | undefined
@@ -36,8 +36,8 @@ export class BatchWriter {
   }
 
   /**
-   * Returns false if the turn is full. It then stays so, because a later, shorter message would arrive before the gap. A dropped message
-   * still gets a number, so that its receivers report that gap.
+   * Returns false, and drops the message, if this turn would exceed `maxBytes`. The rest of the turn is dropped too, or a later, shorter
+   * message would arrive before the gap. A dropped message still gets a number, so that its receivers report that gap.
    */
   add(draft: Draft, to: string | undefined, maxBytes: number): boolean {
     const isLong = draft.mostBytes > BATCH_BYTES / 2
@@ -70,14 +70,14 @@ export class BatchWriter {
   seal(): void {
     const count = this.#count
     if (count === 0) return
-    // A part of Node's pool would keep all of the pool in memory, and the limit of a queue would not hold.
+    // Not from Node's buffer pool: a slice would keep the whole pool alive, so a queue could hold more memory than `maxQueueBytes`.
     const records = Buffer.allocUnsafeSlow(this.#length)
     this.#scratch?.copy(records, 0, 0, this.#length)
     this.#length = this.#count = 0
     this.#hand({ records, count, to: this.#to, at: this.#clock.now() })
   }
 
-  /** Hands over all that was published until now. */
+  /** Hands over all that was published until now: the open batch, and then holes for the dropped messages. */
   sealAll(): void {
     this.seal()
     if (this.#omitted.size === 0) return

@@ -15,9 +15,12 @@ import { MAX_RECORD_BYTES } from './records.ts'
 import { Source, type Audience } from './source.ts'
 import type { Interests } from './interests.ts'
 
-/** Slow listeners, or a link that has become slow, can keep a receipt back for longer than the sender waits. So it is told of their progress this often, ms. */
+/**
+ * Slow listeners or a slow link can delay a receipt for longer than the sender waits. So the receiver sends unasked receipts this
+ * often while it makes progress, ms.
+ */
 const PROGRESS_MS = 1_000
-/** Probes do not wait behind the messages of a socket, so not each of these need count as a sign of life, ms. */
+/** Data on a socket is reported as a sign of life at most this often, ms. On a stream each piece is, because probes wait behind them. */
 const HEARD_MS = 250
 const GIVEN_UP = new Error('the receiver has given up this stream')
 
@@ -30,9 +33,9 @@ export interface Incoming {
 
 export interface InboxOwner extends Audience {
   readonly interests: Interests
-  /** Since when M2 holds. */
+  /** When the receiver became ready. From then on it must get all messages (M2), or report a gap. */
   readonly readyAt: number | undefined
-  /** An inbox has got a stream, lost it, or has waited long enough. */
+  /** Called when an inbox has got a stream or lost it, or its deadline is over. */
   update(): void
 }
 
@@ -58,7 +61,8 @@ export class Inbox {
       this.#deadline.isOver ? owner.update() : this.#deadline.expect(),
     )
     this.#deadline.expect()
-    // The sender may go on leaving out messages. Without its stream it must begin a new one, which carries all, and tells of the rest.
+    // A sender that does not confirm an interest in time may go on leaving out wanted messages. So its stream is reset. The next one
+    // begins with all topics, and `leftOut` in its hello shows whether a gap must be reported.
     this.answers = new InterestAnswers(owner.local.clock, owner.interests, () => this.stop())
   }
 
@@ -80,13 +84,15 @@ export class Inbox {
     return this.isMissing && this.#source === undefined && !this.#deadline.isOver
   }
 
-  /** The sender is up. */
   isThere(): void {
     this.isUp = true
     if (this.#state === 'reported') this.#state = 'open'
   }
 
-  /** The sender is down or gone. A goodbye can overtake the last messages, so its stream may go on. Returns true when all is over. */
+  /**
+   * The sender is down or no longer listed. A goodbye can overtake the last messages, so its stream is read until it ends, or is silent
+   * for 5 s. Returns false until then. A sender that went without an end mark causes a gap.
+   */
   wentAway(): boolean {
     const { local, readyAt } = this.#owner
     if (this.isUp) this.#deadline.reset()
@@ -148,11 +154,12 @@ export class Inbox {
     this.#series = series
     this.#attempt = attempt
     const hasMissedLeftOut = this.answers.began(leftOut)
-    // Without a record of this series, whatever was sent before may have been delivered, and must not be again.
+    // An unknown series may be one that this receiver has forgotten. Messages below `unsent` may then have been delivered already, so
+    // they are skipped (M1).
     const start = source === known ? first : Math.max(first, unsent)
     const hasMissedEarlier = known !== undefined || local.clock.now() - (earlierMs ?? Infinity) > readyAt
     const hasMissed = hasMissedLeftOut || (source !== known && hasMissedEarlier)
-    // `skipTo` reports a gap by itself.
+    // If `start` is above `source.next`, `skipTo` reports the gap, so it must not be reported here too.
     if (hasMissed && start <= source.next) this.#owner.gap(this.node, 0)
     source.skipTo(start)
     return source
@@ -201,7 +208,7 @@ export class Inbox {
       bytes += data.length
       if (bytes > MAX_RECORD_BYTES)
         throw aboveLimit(`a published message has more than ${MAX_RECORD_BYTES} bytes`)
-      // The listeners may take long, and the sender must not take the socket for dead meanwhile.
+      // Send an unasked receipt before the listeners run. If they take long, the sender could otherwise take the socket for dead.
       if (ask && channel.isSocket === true && now - toldAt > PROGRESS_MS) void tell(true)
       // The channel may use the memory of this piece for the next one.
       if (data.length > 0) parts.push(more ? Buffer.from(data) : data)

@@ -3,27 +3,30 @@ import type { Clock } from '../base/time/clock.ts'
 import { ProgressDeadline } from './progress-deadline.ts'
 import type { Interests } from './interests.ts'
 
-/** Follows whether one sender knows the subscriptions of this receiver. Until it does, it may leave out messages for the newest ones. */
+/** Tracks whether one sender has confirmed the latest interest of this receiver. Until it has, it may leave out the newest topics. */
 export class InterestAnswers {
   readonly #interests: Interests
   readonly #deadline: ProgressDeadline
   readonly #waits = new Denque<{ readonly version: number } & PromiseWithResolvers<void>>()
-  /** The version of the interests that the sender knows. Infinity while nobody waits for it: it sends all, has gone, or is overdue. */
+  /**
+   * The version of the last interest that the sender has confirmed. Infinity while this receiver does not wait for it: the sender
+   * has had no stream yet, does not support interests, has gone, or has not answered in time.
+   */
   #version = Infinity
   /** The field `leftOut` of its last hello. */
   #leftOut = 0
 
-  /** @param onOverdue - the sender owes an answer, and has been silent for too long. `giveUp` must follow */
+  /** @param onOverdue - the sender has not confirmed an interest, and has been silent for 5 s. It must call `giveUp` */
   constructor(clock: Clock, interests: Interests, onOverdue: () => void) {
     this.#interests = interests
     this.#deadline = new ProgressDeadline(clock, () => (this.#deadline.isOver ? onOverdue() : this.watch()))
   }
 
   /**
-   * A stream has begun, and carries all messages until its first interest. Returns whether the sender has left out messages since its last
-   * hello, although nobody waited for it any more. Those may have had a subscriber.
+   * Call it at each hello. A new stream carries all messages until its first interest, so there is nothing to confirm yet. Returns true if
+   * the receiver had stopped waiting for the sender, and that has left out messages since its last hello. They may have had a subscriber.
    *
-   * @param leftOut - undefined if the sender reads no interests
+   * @param leftOut - undefined if the sender does not support interests
    */
   began(leftOut: number | undefined): boolean {
     const mayHaveMissed = this.#version === Infinity && (leftOut ?? 0) > this.#leftOut
@@ -46,12 +49,12 @@ export class InterestAnswers {
     this.#advance(Infinity)
   }
 
-  /** Lets the time run while the sender owes an answer. */
+  /** Starts the deadline if the sender has not confirmed the latest interest. */
   watch(): void {
     if (this.#version < this.#interests.version) this.#deadline.expect()
   }
 
-  /** A message of the sender has been read, so its answer may just be behind further ones. */
+  /** Data of the sender has been read, so the deadline starts again. Its answer may only be queued behind a backlog of messages. */
   progressed(): void {
     this.#deadline.silentMs = 0
   }

@@ -3,11 +3,14 @@ import type { Clock, Timer } from '../base/time/clock.ts'
 import type { PubSubHint } from '../wire/pubsub-message.ts'
 import { asDifferences, bucketOf } from './buckets.ts'
 
-/** An interest with more would hold up the probes of a slow link. The receiver then wants all messages. */
+/** An interest with more buckets would delay the probes on a slow link. Above it, the receiver asks for all messages. */
 const MAX_BUCKETS = 16_384
-/** It sends interests again at so many. The distance keeps a number near the limit from causing a long interest in each round. */
+/**
+ * A receiver that asks for all returns to interests at this many buckets. It is below `MAX_BUCKETS`, or a count near that limit would
+ * switch back and forth, and send the whole list in each round.
+ */
 const RESUME_BUCKETS = 15_000
-/** Buckets without a topic are taken back once in this time, ms. A topic that returns sooner costs no interest. */
+/** The length of a round, ms. Buckets without subscribers are removed only at its end, so a quick resubscription sends no interest. */
 const ROUND_MS = 1_000
 /** Each interest wakes every sender. Above so many in a round, it is cheaper to want all messages until the topics change less. */
 const MAX_INTERESTS_PER_ROUND = 40
@@ -22,7 +25,7 @@ export class Interests {
   readonly #topics = new Map<number, number>()
   readonly #emptied = new Set<number>()
   #added: number[] = []
-  #hintsInRound = 0
+  #interestsInRound = 0
   #isEnabled = false
   #isAboveLimits = false
   #turn: Timer | undefined
@@ -33,7 +36,7 @@ export class Interests {
     this.#tell = tell
   }
 
-  /** The first interest of a stream. Undefined while the receiver wants all. */
+  /** The interest with all wanted buckets, with which a stream begins. Undefined while the receiver wants all messages. */
   get whole(): PubSubHint | undefined {
     const isAll = !this.#isEnabled || this.#isAboveLimits || this.#topics.size > MAX_BUCKETS
     return isAll ? undefined : this.#interestOf([...this.#topics.keys()], [])
@@ -76,7 +79,7 @@ export class Interests {
   stop(): void {
     this.#turn?.cancel()
     this.#round?.cancel()
-    // No further timer is set.
+    // These placeholders keep `??=` from setting another timer.
     this.#turn = this.#round = { cancel: () => undefined }
   }
 
@@ -86,10 +89,10 @@ export class Interests {
     this.#turn = undefined
     if (added.length === 0) return
     this.#added = []
-    this.#hintsInRound++
+    this.#interestsInRound++
     this.#beginRound()
     if (this.#isAboveLimits) return
-    this.#isAboveLimits = this.#hintsInRound > MAX_INTERESTS_PER_ROUND || this.#topics.size > MAX_BUCKETS
+    this.#isAboveLimits = this.#interestsInRound > MAX_INTERESTS_PER_ROUND || this.#topics.size > MAX_BUCKETS
     if (this.#isAboveLimits) this.#tellWhole()
     else this.#tell(this.#interestOf(added, []))
   }
@@ -109,11 +112,11 @@ export class Interests {
   #endRound(): void {
     this.#tellAdded()
     const removed = [...this.#emptied].filter((bucket) => this.#topics.get(bucket) === 0)
-    const isCalm = this.#hintsInRound <= MAX_INTERESTS_PER_ROUND / 2
+    const isCalm = this.#interestsInRound <= MAX_INTERESTS_PER_ROUND / 2
     for (const bucket of removed) this.#topics.delete(bucket)
     this.#emptied.clear()
     this.#round = undefined
-    this.#hintsInRound = 0
+    this.#interestsInRound = 0
     if (!this.#isEnabled) return
     if (!this.#isAboveLimits) {
       if (removed.length > 0) this.#tell(this.#interestOf([], removed))

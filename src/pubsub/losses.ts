@@ -38,7 +38,7 @@ export class Losses {
     else this.#turn ??= outsideRequests(() => clock.setTimer(() => this.#report(), 0))
   }
 
-  /** For a gap to which nobody listens. */
+  /** Logs a gap. It is called only if the program has no listener for the event `gap`. */
   logGap(name: string, node: NodeId): void {
     const text = `the pubsub ${JSON.stringify(name)} may have missed messages of ${this.#describe(node)}. Listen to its event gap to handle that`
     this.#warnings.warn({ kind: 'gap', where: `${name} ${node}`, text: () => text })
@@ -101,7 +101,7 @@ export class Losses {
         return `${dropped}, because this node has left the cluster. Further ones are only counted`
       case 'down':
         return `${dropped} for ${this.#describe(node)}, because it was down`
-      // It is logged only if nobody listens to its event.
+      // `logGap` logs a gap, and only if the program has no listener for the event.
       case 'gap':
         return undefined
     }

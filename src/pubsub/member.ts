@@ -11,7 +11,7 @@ import { Receiver } from './receiver.ts'
 import { MessageSender } from './sender.ts'
 import type { PubSubEvents } from './types.ts'
 
-/** What all members of a node share. */
+/** The `Switchboard`, as the members of this node see it. */
 export interface Board {
   readonly local: LocalNode
   readonly losses: Losses
@@ -19,7 +19,7 @@ export interface Board {
   readonly members: Map<string, OwnMember>
   /** The ends of other nodes that have this name. It returns the same array until something changes. */
   listed(name: string): readonly ListedEnd[]
-  /** `announce` must follow, also after `remove`. */
+  /** Creates an end with a new id. Call `announce` after `add` and `remove`, so that the other nodes learn of the change. */
   add<End extends MessageSender | Receiver>(
     name: string,
     role: PubSubEnd['role'],
@@ -34,7 +34,7 @@ export interface Board {
 /** One result of `createPubSub`, as its member sees it. */
 export interface User {
   readonly options: ResolvedPubSubOptions
-  /** This node knows all members, and they send to it. */
+  /** Called when this node knows all members, and they send to it. It resolves `whenReady`. */
   ready(): void
   /** Returns false if nobody listens. */
   gap(node: NodeId): boolean
@@ -54,7 +54,7 @@ export class OwnMember {
   readonly #joining = new Set<User>()
   /** The messages that were dropped for each node that is still known. */
   readonly #dropped = new Map<NodeId, number>()
-  /** The one wait for a cluster that this node has not found. */
+  /** The wait of `#findMembers`. It is kept after it has ended, so that a node without a cluster does not wait 5 s in each `flush`. */
   #searched: Promise<void> | undefined
   readonly #createdAt: number
   #hasHeld = false
@@ -120,7 +120,7 @@ export class OwnMember {
     for (const user of users) user.ready()
   }
 
-  /** The program may end its process right after it, so it logs once if the messages are still here. */
+  /** The program may exit right after `flush`. So it warns, once, if messages are still held because the node has not joined. */
   async flush(only?: NodeId): Promise<void> {
     await Promise.all([this.#flush(only), only === undefined && this.receiver?.knownToSenders()])
     if (this.#hasLoggedWait || !this.sender.isHolding || this.#board.local.knowledge.has('pubsub')) return
@@ -136,7 +136,10 @@ export class OwnMember {
     await this.sender.flush(only)
   }
 
-  /** Waits until the other members have all messages. A user that comes meanwhile goes on with the same streams, and so in order. */
+  /**
+   * Waits until the other members have all messages. A pubsub of this name that is created meanwhile takes over the sender and its
+   * streams, so its messages cannot overtake the earlier ones.
+   */
   async leave(user: User): Promise<void> {
     const board = this.#board
     const { receiver } = this
@@ -145,7 +148,7 @@ export class OwnMember {
     const endsReceiver =
       receiver !== undefined && this.#users.values().every(({ options }) => options.publishOnly)
     if (endsReceiver) {
-      // What the last listeners have published was for a member.
+      // Queue what the last listeners have published while the receiver exists. Otherwise it could count as dropped for `no-member`.
       this.sender.seal()
       board.remove(receiver)
       this.receiver = undefined
@@ -204,7 +207,7 @@ export class OwnMember {
     if (receiver === undefined) return false
     const users = [...this.#users].filter(({ options }) => !options.publishOnly)
     const subscribedOnly = users.every(({ options }) => options.subscribedOnly)
-    // The first interest comes when the receiver is ready, so it has all subscriptions from before that.
+    // Interests begin only when the receiver is ready. So the first one has all topics that the program subscribed to during its start.
     outsideRequests(() => receiver.interests.enable(subscribedOnly && receiver.readyAt !== undefined))
     return receiver.setFlag('subscribedOnly', subscribedOnly)
   }
@@ -217,8 +220,9 @@ export class OwnMember {
   }
 
   /**
-   * Whether there may well be members that this node has not found. A lone seed is a new cluster, or has restarted and waits for the
-   * others to find it again. It is taken for the second if it was just down, or if the messages would otherwise reach nobody.
+   * Whether there may be members that this node has not found. That is so until a sync has named the other nodes. It is also unclear if
+   * the node has met only a seed that knows nobody: the cluster may be new, or the seed has restarted and the others have yet to dial it.
+   * A restart is assumed if the seeds were down before, or if this member never subscribed (a "job") and knows no receiver.
    */
   #mayLackMembers(): boolean {
     const [{ knowledge, tracker }, isJob] = [this.#board.local, !this.sender.hasSubscribed]
@@ -229,7 +233,10 @@ export class OwnMember {
     return wereSeedsDown || (isJob && this.others.length === 0)
   }
 
-  /** Dials the seeds often while members may be missing, but only once for 5 s. The exchange then brings those that have just come. */
+  /**
+   * Dials the seeds often while members may be missing, for at most 5 s, and only at the first call. Then it exchanges entries with the
+   * neighbours, to learn of members that have just joined.
+   */
   async #findMembers(): Promise<void> {
     const { waits, seedSearch, deliveries, views } = this.#board.local
     const found = (): Outcome | undefined =>

@@ -37,7 +37,7 @@ type Link =
   | { readonly is: 'open'; readonly attempt: AbortController; readonly writer: StreamWriter }
   | { readonly is: 'pausing'; readonly timer: Timer }
 
-/** The way from a sender to one receiver. Messages stay in it until they are confirmed, so a broken channel loses none. */
+/** Sends the messages of a sender to one receiver. They stay in the queue until they are confirmed, so a broken channel loses none. */
 export class Outbox {
   readonly node: NodeId
   readonly name: string | undefined
@@ -46,9 +46,9 @@ export class Outbox {
   failure: Error | undefined
   /** The receiver has closed before it had confirmed any message. */
   isUnserved = false
-  /** Messages that were published while its node was down. They count as dropped only if it returns. */
+  /** Messages that were published while the receiver's node was down. They count as dropped only if that node returns. */
   missed = 0
-  /** Messages for which the receiver had no subscriber. They have no numbers. */
+  /** The count of messages that were left out because the receiver's interest lacked their topic. They get no number in the series. */
   leftOut = 0
   readonly #local: LocalNode
   readonly #ids: Ids
@@ -56,18 +56,18 @@ export class Outbox {
   readonly #deadline: ProgressDeadline
   readonly #socket: SocketOffer
   readonly #silence: SilenceCheck
-  /** The stream before the socket. What is on its way there may still arrive, until the socket has answered. */
+  /** The stream that a socket has replaced. It stays open until the first receipt on the socket, so that data on its way can arrive. */
   #retired: Channel | undefined
   #link: Link = { is: 'unlinked' }
   #failures = 0
   #attempts = 0
-  /** The part of the silence that came before this channel, ms. */
+  /** The `silentMs` of the deadline when this channel began. It is subtracted, so a new channel is not replaced for an old one's silence. */
   #earlierSilenceMs = 0
   /** Messages from this number on were never sent. */
   #unsent = 0
   #onEnd: (() => void) | undefined
 
-  /** @param earlierAt - when the sender last published a message that this outbox does not count */
+  /** @param earlierAt - when the sender last published before this series. A receiver that was ready by then reports a gap */
   constructor(local: LocalNode, node: NodeId, ids: Ids, earlierAt: number | undefined) {
     this.#local = local
     this.node = node
@@ -149,7 +149,10 @@ export class Outbox {
     this.#watch()
   }
 
-  /** The sender cannot wait any longer. A receiver that has all messages still gets the end mark, and so reports no gap. */
+  /**
+   * Closes without waiting, and returns the number of unconfirmed messages. If there are none, it still tries to send the end mark,
+   * so that the receiver reports no gap.
+   */
   stop(): number {
     const writer = this.queue.length === 0 ? this.#writer : undefined
     if (writer?.mark === 'none') writer.mark = 'due'
@@ -157,7 +160,7 @@ export class Outbox {
     return this.giveUp('closed', writer?.mark === 'sent' ? writer.channel : undefined)
   }
 
-  /** Drops all messages, and returns their number. */
+  /** Drops all messages, and returns their number. The channel `keeps` is not aborted, so that an end mark on it can still arrive. */
   giveUp(state: 'down' | 'closed', keeps?: Channel): number {
     if (this.#link.is === 'closed') return 0
     const { length } = this.queue
@@ -212,8 +215,9 @@ export class Outbox {
   }
 
   /**
-   * The socket takes over at once, and repeats the last messages. If a receipt still leaves many of them, the stream first delivers
-   * those. So a backlog is not sent twice, and a long message need not begin again.
+   * Replaces the stream with the socket, which sends the unconfirmed messages again. If those are over 8 KiB, or one is half sent, it
+   * asks for a receipt first. If too much remains after that receipt, the stream takes no new batch until the rest is confirmed. So a
+   * backlog is not sent twice, and a long message need not begin again.
    */
   #moveToSocket(isAfterReceipt: boolean): void {
     const writer = this.#writer
@@ -273,7 +277,8 @@ export class Outbox {
     this.#silence.reset()
     this.#retired?.abort(GIVEN_UP)
     this.#retired = undefined
-    // A receiver that answers each hello, and breaks each stream after it, must not keep a caller waiting for ever.
+    // The receipt for a hello is progress only if it confirms messages, or if no sent message is unconfirmed. Otherwise a receiver
+    // that answers each hello and then breaks the stream would keep `flush` waiting for ever.
     if (wasOpen || this.queue.first > first || this.#unsent <= this.queue.first) {
       this.#failures = 0
       this.#deadline.reset()

@@ -15,7 +15,7 @@ export class OwnMessages {
   closedEnd = 0
   readonly #audience: Audience
   readonly #source: Source
-  /** Whether the delivery of a batch pauses. */
+  /** A batch is partly delivered, because the event loop needed a turn. The next slice continues with it. */
   #isInBatch = false
   #turn: Timer | undefined
   #isRunning = false

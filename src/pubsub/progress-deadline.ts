@@ -6,8 +6,8 @@ export const PROGRESS_LIMIT_MS = 5_000
 const STEP_MS = 250
 
 /**
- * The one timer for a member that owes something and makes no progress. Once the limit is over, it stays so until that member makes
- * progress. So it delays callers once.
+ * Measures for how long a member has made no progress while this node waits for it, for example for a receipt. Once the limit is over,
+ * it stays over until that member makes progress. So a stuck member delays one `flush` by 5 s, and not each one (M4).
  */
 export class ProgressDeadline {
   silentMs = 0
@@ -15,7 +15,7 @@ export class ProgressDeadline {
   readonly #onStep: () => void
   #timer: Timer | undefined
 
-  /** @param onStep - called whenever `silentMs` has grown. The time goes on only if it calls `expect` again */
+  /** @param onStep - called whenever `silentMs` has grown. It must call `expect` again, or the timer stops */
   constructor(clock: Clock, onStep: () => void) {
     this.#clock = clock
     this.#onStep = onStep
@@ -25,12 +25,12 @@ export class ProgressDeadline {
     return this.silentMs >= PROGRESS_LIMIT_MS
   }
 
-  /** The member owes something. Does nothing if the time runs already. */
+  /** Starts the timer, because this node waits for the member. Does nothing if the timer is running. */
   expect(): void {
     this.#timer ??= this.#clock.setTimer(this.#step, STEP_MS)
   }
 
-  /** The member has made progress, or owes nothing any more. */
+  /** The member has made progress, or this node no longer waits for it. */
   reset(): void {
     this.#timer?.cancel()
     this.#timer = undefined

@@ -45,7 +45,7 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
     const options = resolvePubSubOptions(given)
     this.#local = local
     if (local.tracker.closed) throw closedError()
-    // It may come from another copy of this package.
+    // The driver may come from another copy of this package, so `instanceof Switchboard` cannot check it.
     const board = (local.pubsub.driver ??= new Switchboard(local)) as PubSubDriver &
       Pick<Switchboard, 'memberOf'>
     this.#member = board.memberOf(options.name)
@@ -57,7 +57,7 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
       membersChanged: () => this.#watchers.forEach((watcher) => watcher()),
     }
     local.closeHooks.add(this.#onNodeClosing)
-    // A node that finds its id in use by another process closes without hooks.
+    // A node that finds its id in use by another process closes without running `closeHooks`. The pubsub must close then too.
     this.#detach = local.tracker.attach({ close: () => this.#close() })
     this.#member.join(this.#user)
     this.#subscriber.ownFirst = this.#member.receiver?.own.closedEnd ?? 0
@@ -159,7 +159,7 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
     checkName('topic', topic, WIRE_LIMITS.maxKeyBytes)
     if (event !== undefined) checkName('event', event, WIRE_LIMITS.maxKeyBytes)
     if (to !== undefined) checkName('to', to, WIRE_LIMITS.maxKeyBytes)
-    // A getter of the payload may publish or close, so nothing is changed or decided before this.
+    // Encoding runs the getters and `toJSON` of the payload, which may call `publish` or `close`. So the state is read only after it.
     const draft = draftOf(topic, event ?? 'message', payload)
     if (this.#isClosedByProgram && !this.#isAnswering) throw closedError()
     if (this.#state !== 'left') return this.#member.sender.publish(draft, to)
@@ -226,7 +226,7 @@ export class PubSub<Topics = AnyTopics> extends Emitter<PubSubEvents> {
     if (own !== undefined) this.#subscriber.ownEnd = own.closedEnd = own.queue.end
     const delivered = own?.queue.emptied()
     own?.deliver()
-    // A short backlog is delivered by now, and its subscriptions end within this call.
+    // `deliver` has usually finished a short backlog. Then nothing is awaited, so the subscriptions end before `close` returns.
     if (own?.queue.awaited !== 0 && delivered !== undefined) await delivered
     this.#state = 'left'
     for (const end of this.#subscriber.ends) end()

@@ -42,14 +42,14 @@ export class Receiver implements InboxOwner {
     this.own = new OwnMessages(this)
   }
 
-  /** This node knows all members now. Resolves when each sends to this receiver or has had its time, and at `stop`. */
+  /** Call it when this node knows all members. Resolves when each sender has opened a stream or has not within 5 s, and at `stop`. */
   knowsMembers(): Promise<void> {
     this.#knowsMembers = true
     this.update()
     return this.#ready.promise
   }
 
-  /** Resolves when each sender knows the subscriptions of this moment, or has had its time. */
+  /** Resolves when each sender has confirmed the subscriptions of this moment, has gone, or has been silent for 5 s. */
   async knownToSenders(): Promise<void> {
     const waits = this.links.values().map(({ answers }) => answers.known())
     await Promise.all(outsideRequests(() => waits.filter((wait) => wait !== undefined).toArray()))
@@ -66,14 +66,17 @@ export class Receiver implements InboxOwner {
     if (!this.#isStopped) this.#parts.gap(node, count)
   }
 
-  /** After a pause of this node, a sender is noted at once, because the news of its end may follow in the same turn. */
+  /**
+   * While this node catches up after a pause, it may learn in one turn that a sender has come and gone. `update` would never see that
+   * sender, and report no gap (M3). So its inbox is created at once.
+   */
   expect(end: ListedEnd): void {
     const wasPaused = this.readyAt !== undefined && !this.local.knowledge.has('caughtUp')
     if (wasPaused && end.role === 'sender' && end.status !== 'down')
       this.links.getOrInsertComputed(keyOf(end), () => new Inbox(this, end.node))
   }
 
-  /** Follows the senders that other nodes list. */
+  /** Matches the inboxes to the senders that other nodes list. The receiver becomes ready here, once no first stream is awaited. */
   update(): void {
     if (this.#isStopped) return
     const senders = new Map(
@@ -97,7 +100,7 @@ export class Receiver implements InboxOwner {
   /** Ignores a sender that is not listed here, or not up. That one tries again. Otherwise as `Inbox.read`. */
   async accept(node: NodeId, incoming: Incoming): Promise<boolean> {
     this.update()
-    // The gap of an earlier life must come before the messages of this one.
+    // If the node has restarted, the stream of its old sender may still be open. End it, so that its gap comes before the new messages.
     for (const old of this.links.values()) if (old.node === node && !old.isUp) old.stop()
     this.update()
     const inbox = this.links.get(keyOf({ node, id: incoming.hello.sender }))

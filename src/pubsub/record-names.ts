@@ -1,12 +1,13 @@
 import { invalid } from '../wire/check.ts'
 import { WIRE_LIMITS } from '../wire/limits.ts'
 
-// The topic and the event of a record. For such short texts, a call of Node's encoder or decoder costs more than a loop over the bytes.
+// Writes and reads the names in a record: its topic and its event. For such short texts, a loop over the bytes is faster than a call
+// of Node's encoder or decoder.
 
 export const TAB = 9
 const LAST_ASCII = 127
 const RECENT_NAMES = 4_096
-/** The ASCII names that were read last, by their hash. A name that returns is not decoded again, and a `Map` finds it at once. */
+/** A cache of recent ASCII names, by their hash. A hit saves decoding, and returns the same string, which a `Map` need not hash again. */
 const recent = Array.from({ length: RECENT_NAMES }, () => '')
 
 /** Writes a name and its tab, and returns the place after them. */
@@ -32,7 +33,7 @@ export class NameReader {
   /**
    * Throws `ROLLCALL_FRAME_INVALID` if the name has no tab before `limit`.
    *
-   * @param hash - any number that is mostly the same for the same name
+   * @param hash - chooses the slot in the cache. A poor hash only costs time, because the cached name is compared with the bytes
    */
   read(records: Buffer, start: number, limit: number, hash: number): string {
     const known = recent[hash & (RECENT_NAMES - 1)] ?? ''

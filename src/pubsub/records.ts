@@ -29,10 +29,10 @@ const LIMITS = {
 export interface Draft {
   readonly topic: string
   readonly event: string
-  /** The payload as JSON, or the word for its bytes. */
+  /** The payload as JSON. For a payload of bytes, the word `Buffer` or `bytes`, which tells the receiver what class to create. */
   readonly body: string
   readonly bytes: Uint8Array | undefined
-  /** The length of its record, or more. */
+  /** An upper bound for the length of its record. It is cheaper to compute than `lengthOf`. */
   readonly mostBytes: number
 }
 
@@ -90,7 +90,7 @@ export function readRecord(
   const textEnd = topicAt + records.readUInt32BE(at)
   const topic = names.read(records, topicAt, textEnd, bucket)
   if (!wanted.has(topic)) return undefined
-  // A program has few events, so their first byte mostly tells them apart.
+  // The first byte of the event serves as its hash. A program has few event names, so that mostly tells them apart.
   const event = names.read(records, names.end, textEnd, records[names.end] ?? 0)
   const body = records.toString('utf8', names.end, textEnd)
   if (body !== 'Buffer' && body !== 'bytes') return new Message(topic, event, parse(body), node, body)

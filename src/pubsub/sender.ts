@@ -32,10 +32,10 @@ interface Addressee {
   readonly name: string | undefined
 }
 
-/** All batches so far, for members that this node has yet to learn of. */
+/** The batches that a new sender holds for members that it has yet to learn of. Each such member gets them when it appears. */
 interface Early {
   readonly queue: BatchQueue
-  /** The receivers that have got them, by `keyOf`. One that is forgotten and returns must not get them again. */
+  /** The receivers that have got these batches, by `keyOf`. One that is forgotten and returns must not get them again. */
   readonly served: Map<string, Outbox>
   isForOthers: boolean
 }
@@ -46,7 +46,7 @@ export class MessageSender {
   /** By `keyOf` of their receivers. */
   readonly links = new Map<string, Outbox>()
   maxQueueBytes = 0
-  /** Whether this node has ever had a subscription. Otherwise its messages were meant for others. */
+  /** Whether this member has ever had a subscription. If not, its messages are only for other nodes, and are lost if none gets them. */
   hasSubscribed = false
   readonly #local: LocalNode
   readonly #parts: MessageSenderParts
@@ -122,19 +122,19 @@ export class MessageSender {
     const members = [...served.values(), ...(this.#parts.own() ? [this.#self] : [])]
     for (const batch of queue.toArray()) {
       if (!isHole(batch)) count += isGiven(batch) ? 0 : batch.count
-      // `#give` has counted a hole for each member that got it.
+      // `#give` has counted a hole as dropped for each member that got it. A hole that no member got is counted here.
       else if (!members.some((each) => this.#isFor(batch, each))) this.#parts.drop('burst', batch.count)
     }
     this.#parts.drop(isFound ? 'no-member' : 'not-joined', count)
   }
 
-  /** Resolves when each known member, or only this one, has all messages so far, or makes no progress. */
+  /** Resolves when each known member has all messages so far, or makes no progress. With `only`, it waits just for that node. */
   async flush(only?: NodeId): Promise<void> {
     this.seal()
     this.update()
     const isAsked = ({ node }: Addressee): boolean => only === undefined || node === only
     const waits = outsideRequests(() => [
-      // Otherwise a loop of `publish` and `flush` would starve the event loop while nobody receives.
+      // Wait for the next turn. With no receiver to wait for, a loop of `publish` and `await flush()` would starve the event loop.
       this.#turn && sleep(this.#local.clock, 0),
       ...this.links.values().map((outbox) => (isAsked(outbox) ? outbox.flushed() : undefined)),
       isAsked(this.#self) ? this.#parts.own()?.queue.emptied() : undefined,
@@ -143,7 +143,7 @@ export class MessageSender {
     await Promise.all(waits)
   }
 
-  /** Ends each stream with its mark, also those of members that come meanwhile. */
+  /** Sends the end mark to each receiver, also to those that appear meanwhile. Resolves when each has it, or makes no progress. */
   async finish(): Promise<void> {
     const ended = new Set<Outbox>()
     this.seal()
@@ -156,7 +156,7 @@ export class MessageSender {
     }
   }
 
-  /** Follows the receivers that other nodes list. It calls no code of the program, so `publish` may call it. */
+  /** Matches the outboxes to the receivers that other nodes list. It calls no code of the program, so `publish` may call it. */
   update(): void {
     const listed = this.#parts.listed()
     if (listed !== this.#listed && !this.#isStopped)
@@ -168,7 +168,7 @@ export class MessageSender {
     this.stopHolding()
     this.#turn?.cancel()
     this.#turn = undefined
-    // A member that has been cut off for the whole life of this sender cannot know of the loss.
+    // Count and log the loss here (M3). A member that was cut off for the whole life of this sender cannot report a gap.
     for (const outbox of this.links.values()) this.#parts.drop('unconfirmed', outbox.stop(), outbox.node)
     this.links.clear()
   }
@@ -208,7 +208,8 @@ export class MessageSender {
     this.update()
     const own = this.#parts.own()
     let isGiven = own !== undefined && this.#give(batch, own)
-    // A message with `to` may answer a request that has overtaken the interest for its topic. And a hole has no topics.
+    // A message with `to` is never left out: it may be a reply, and the request may have arrived before the interest in the reply's topic.
+    // A hole is never left out either, because its topics are unknown.
     const mayLeaveOut = batch.to === undefined && !isHole(batch)
     let parts: BatchParts | undefined
     for (const outbox of this.links.values()) {
@@ -240,7 +241,7 @@ export class MessageSender {
     return true
   }
 
-  /** A node that gives itself the id of another as its name does not get the messages of that one. */
+  /** `to` is an id or a name, and a known id wins. So a node that takes another node's id as its name does not get that node's messages. */
   #isFor({ to }: Batch, { node, name }: Addressee): boolean {
     return to === undefined || to === node || (to === name && this.#local.nodeInfo(to) === undefined)
   }

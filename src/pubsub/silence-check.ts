@@ -4,11 +4,14 @@ import type { LocalNode } from '../tracker/local-node.ts'
 import type { Channel } from '../tracker/ports.ts'
 import { encodePubSubMessage, type PubSubHello } from '../wire/pubsub-message.ts'
 
-/** After so much silence on a socket, the node is asked on its connection. Unasked receipts come more often than that, ms. */
+/**
+ * After this much silence on a socket, a stream is opened to see whether the node answers there, ms. A receiver with slow listeners
+ * sends unasked receipts more often than that.
+ */
 const ASK_AFTER_MS = 1_500
-/** A node that was only busy answers on both ways at about the same time, ms. */
+/** How long the socket may stay silent after the stream has answered, ms. A busy node answers on both at about the same time. */
 const LEAD_MS = 500
-/** Every member answers it with `closed`. */
+/** A hello for a receiver that does not exist. It serves as a ping, because every member answers it with `closed`. */
 const TO_NOBODY: PubSubHello = {
   sender: '',
   receiver: '',
@@ -20,13 +23,16 @@ const TO_NOBODY: PubSubHello = {
 }
 const DONE = new Error('the channel was only a question')
 
-/** Tells a dead socket from a busy node, whose socket must stay: a new stream would need several of its slow turns. */
+/**
+ * Finds out whether a silent socket is dead, or its node is only busy. The socket to a busy node must stay, because opening a new
+ * stream takes several round trips, and each would wait for that node's event loop.
+ */
 export class SilenceCheck {
   readonly #local: LocalNode
   readonly #node: NodeId
   #asking: AbortController | undefined
   #hasAnswered = false
-  /** The silence at the first call after the answer. */
+  /** The `silentMs` of the first call of `blamesSocket` after the node has answered. */
   #answeredAtMs: number | undefined
 
   constructor(local: LocalNode, node: NodeId) {
@@ -34,7 +40,7 @@ export class SilenceCheck {
     this.#node = node
   }
 
-  /** Call it as the silence grows. True once the node has answered beside the socket, and the socket has stayed silent. */
+  /** Call it as the silence grows. True once the node has answered on a stream, and the socket has stayed silent for `LEAD_MS` more. */
   blamesSocket(silentMs: number): boolean {
     if (silentMs >= ASK_AFTER_MS && this.#asking === undefined) void this.#ask()
     return this.#hasAnswered && silentMs - (this.#answeredAtMs ??= silentMs) >= LEAD_MS
@@ -54,7 +60,8 @@ export class SilenceCheck {
       await channel.send(encodePubSubMessage({ $case: 'hello', value: TO_NOBODY }))
       await beforeAbort(channel.messages[Symbol.asyncIterator]().next(), signal)
     } catch {
-      // A refusal is an answer too. And if the connection has gone, the socket is of no use.
+      // A failure counts as an answer. Either the node has refused the stream, so it is not busy, or the connection has gone, and the
+      // socket is of no use without it.
     }
     channel?.abort(DONE)
     if (!signal.aborted) this.#hasAnswered = true

@@ -4,9 +4,9 @@ import type { NodeId } from '../core/frame.ts'
 import type { LocalNode } from '../tracker/local-node.ts'
 import type { Channel } from '../tracker/ports.ts'
 
-/** Pauses before a socket is tried again, ms. Many pairs can never have one, and they lose only speed. */
+/** Pauses before a socket is tried again, ms. They grow long, because many pairs of nodes can never have one, and a stream works too. */
 const RETRY_MS = { first: 1_000, most: 300_000 }
-/** A socket that has lasted so long was no failure, ms. */
+/** If a socket has lasted this long, the back-off for the next one starts from the beginning, ms. */
 const HEALTHY_MS = 60_000
 const UNUSED = new Error('the socket is not needed any more')
 
@@ -31,7 +31,7 @@ export class SocketOffer {
     return this.#channel !== undefined
   }
 
-  /** A stream has opened. The first attempt begins at once. */
+  /** Schedules an attempt, when a stream has opened or an attempt has failed. The first one begins at once, later ones after a back-off. */
   seek(): void {
     const { clock, pubsub } = this.#local
     if (pubsub.parts.transport.openSocket === undefined) return

@@ -22,7 +22,7 @@ export class Source {
   next = 0
   readonly #audience: Audience
   readonly #isOwn: boolean
-  /** The run of records that is being delivered, the place of the next one, and its number. */
+  /** The run of records that is being delivered, the offset of its next record, and the number of that record. */
   #records: Buffer | undefined
   #at = 0
   #number = 0
@@ -34,7 +34,7 @@ export class Source {
     this.#isOwn = node === audience.local.tracker.id
   }
 
-  /** No message below this number will come any more. */
+  /** No message below this number will come any more. Reports a gap if some of them have not been delivered. */
   skipTo(number: number): void {
     const count = number - this.next
     if (count <= 0) return
@@ -42,7 +42,7 @@ export class Source {
     this.#audience.gap(this.node, count)
   }
 
-  /** Takes a run of records, in place of the rest of the last one. `deliver` must follow. */
+  /** Sets the records for `deliver`, which must follow. `first` is the number of the first one. The rest of the previous run is discarded. */
   begin(first: number, records: Buffer): void {
     this.#records = records
     this.#at = 0

@@ -25,7 +25,7 @@ export class StreamWriter {
   readonly channel: Channel
   /** Whether the receiver has answered the hello. */
   isOpen = false
-  /** The end mark follows the last message. */
+  /** The state of the end mark, the message `end` of a sender that closes. `due`: it is sent after the last message of the queue. */
   mark: 'none' | 'due' | 'sent' = 'none'
   /** It only finishes the records that it has begun, because another channel is about to take over. */
   isPausing = false
@@ -34,7 +34,7 @@ export class StreamWriter {
   readonly #queue: BatchQueue
   readonly #window: LinkWindow
   readonly #answers = new Denque<(clockMs: number) => void>()
-  /** The records that are being sent in pieces, and the number of the first one. */
+  /** The records that were taken from the queue and are not yet sent. `#first` is the number of the first record of their run. */
   #rest: Buffer[] = []
   #first = 0
   /** The receipts that were asked for confirm the messages below this number. */
@@ -56,12 +56,12 @@ export class StreamWriter {
     this.#send([encodePubSubMessage({ $case: 'hello', value: hello })])
   }
 
-  /** A socket follows a stream on which the receiver has answered, so its messages need not wait for that again. */
+  /** On a stream, pieces wait for the answer to the hello. On a socket they need not, because the receiver has answered on the stream. */
   get mayWrite(): boolean {
     return this.isOpen || this.channel.isSocket === true
   }
 
-  /** Whether the receiver owes a receipt. */
+  /** Whether a receipt was requested, and has not arrived yet. */
   get isAsking(): boolean {
     return this.#answers.length > 0
   }
@@ -73,7 +73,7 @@ export class StreamWriter {
     return this.#rest.length === 0 && (isIdle || (recordBytes <= WINDOW.leastBytes && !isOverflowing))
   }
 
-  /** The oldest question has got its receipt. */
+  /** A requested receipt has arrived. Receipts come in order, so it answers the oldest open request. */
   answered(clockMs: number): void {
     this.isOpen = true
     this.#answers.shift()?.(clockMs)
@@ -87,9 +87,10 @@ export class StreamWriter {
   }
 
   /**
-   * Sends what waits. A receipt costs as much as a message, so it asks for one only after half a window, or if somebody waits.
+   * Sends the next piece, or the answer to an interest. A receipt costs as much as a message, so it asks for one only after half a window
+   * (at most 512 KiB), after a hole, or if somebody waits, as `flush` does.
    *
-   * @param asks - asks for a receipt in any case, unless all messages are covered by one
+   * @param asks - asks for a receipt in any case, unless one was already requested for all messages
    */
   write(asks = false): void {
     if (this.#isBusy || this.#isStopped || this.mark === 'sent') return
@@ -109,7 +110,7 @@ export class StreamWriter {
     const halfWindow = Math.floor(this.#window.bytes / 2)
     const pieceBytes = Math.min(MAX_PIECE_BYTES, halfWindow)
     const followsHole = this.#rest.length === 0 && this.#takeBatches(pieceBytes)
-    // Several batches are taken only if they fit.
+    // `#takeBatches` takes several batches only if all fit into the piece. So only a single batch may have to be split.
     const [only] = this.#rest
     const more = only !== undefined && only.length > pieceBytes
     const data = more ? [only.subarray(0, pieceBytes)] : this.#rest

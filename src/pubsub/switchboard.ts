@@ -15,7 +15,7 @@ import { PROGRESS_LIMIT_MS } from './progress-deadline.ts'
 import { Receiver } from './receiver.ts'
 import type { MessageSender } from './sender.ts'
 
-/** Two dials that get no answer take as long. */
+/** A member without a stream for this long is reported as unreachable. It is the time for two dials that time out, 5 s each by default. */
 const UNREACHED_MS = 10_000
 const MAX_NAMES = MAX_PUBSUB_ENDS / 2
 const REFUSED = new Error('this node does not take the stream')
@@ -29,10 +29,10 @@ export class Switchboard implements PubSubDriver, Board {
   readonly #ends = new Set<MessageSender | Receiver>()
   #listed: Map<string, ListedEnd[]> | undefined
   #turn: Timer | undefined
-  /** For how long each member has had no stream, although it answers others. */
+  /** For how long each member has had no stream, although its node is up and not suspected. */
   #missingMs = new Map<NodeId, number>()
   #serial = 0
-  /** An announcement does not wait for the next beat. But those of one turn share a beat. */
+  /** The ends of this node have changed. `#update` then sends one beat for all changes of the turn, without waiting for the next period. */
   #isUnsent = false
   #awaitsReadiness = false
 
@@ -82,7 +82,7 @@ export class Switchboard implements PubSubDriver, Board {
     this.local.pubsub.parts.announce(Array.from(this.#ends, ({ end }) => end))
   }
 
-  /** All members share one wait, because it cannot be cancelled, and never ends on a node that does not join. */
+  /** All members share one wait for the node. It cannot be cancelled, so on a node that never joins, a wait for each would leak. */
   awaitReadiness(): void {
     if (this.#awaitsReadiness) return
     this.#awaitsReadiness = true
@@ -183,7 +183,7 @@ export class Switchboard implements PubSubDriver, Board {
     const receiver = this.#ends.values().find(({ end }) => end.id === hello.receiver)
     if (receiver instanceof Receiver && !(await receiver.accept(peer, { hello, channel, reader }))) return
     await channel.send(encodePubSubMessage({ $case: 'closed', value: true }))
-    // An abort could overtake that message. So the sender aborts, when it has read it.
+    // An abort from this side could discard `closed` before the sender has read it. So wait for the sender to abort the stream.
     await waitAtMost(this.local.clock, PROGRESS_LIMIT_MS, reader.next())
   }
 }

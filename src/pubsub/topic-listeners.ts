@@ -11,11 +11,11 @@ export type Listener = (message: PubSubMessage) => void
 
 /** The pubsub to which subscriptions belong. */
 export interface Subscriber {
-  /** The function that ends each of them. */
+  /** For each of its subscriptions, the function that ends it. */
   readonly ends: Set<() => void>
-  /** The numbers of this node's messages that they get. Those before are the backlog of a pubsub that closes. */
+  /** Of this node's own messages, it gets the numbers from `ownFirst` to below `ownEnd`. Earlier ones are the backlog of a closing pubsub. */
   ownFirst: number
-  /** Finite while it closes. They then get no message of another node. */
+  /** Infinity until the pubsub closes. From then on it gets only its own backlog, and no message of another node. */
   ownEnd: number
 }
 
@@ -73,9 +73,10 @@ export class TopicListeners {
   }
 
   /**
-   * A listener that is added meanwhile gets the next message. One that is removed gets no more. Returns whether there was one.
+   * Calls the listeners of the topic, and returns whether there was any. A listener that is added during the call begins with the next
+   * message. One that is removed is not called any more.
    *
-   * @param ownNumber - its number, if it is a message of this node
+   * @param ownNumber - the number of the message, if this node has published it
    */
   deliver(message: PubSubMessage, ownNumber = Number.MAX_SAFE_INTEGER): boolean {
     let hasListener = false

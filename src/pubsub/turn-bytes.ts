@@ -1,11 +1,11 @@
-/** What the messages of one turn of the event loop add to the fullest queue. Nothing can be sent before the turn ends. */
+/** Counts the bytes that one turn of the event loop adds to the queues. Nothing is sent before the turn ends, so all must fit at once. */
 export class TurnBytes {
   #forAll = 0
-  /** By the member that the option `to` means. */
+  /** The bytes of messages with the option `to`, by the member that gets them. */
   readonly #forOne = new Map<string, number>()
   #mostForOne = 0
 
-  /** The bytes in the fullest queue that a message with this `to` would join. */
+  /** The bytes that this turn has added so far to the queue of `to`. Without `to`, those of the queue that has got the most. */
   before(to: string | undefined): number {
     return this.#forAll + (to === undefined ? this.#mostForOne : (this.#forOne.get(to) ?? 0))
   }

@@ -44,7 +44,10 @@ if (typeof ClusterAdapter !== 'function' || typeof MessageType !== 'object') {
   )
 }
 
-/** Its methods serve only the sockets of this server, and throw at once. Those of the cluster adapter reject, unseen by the caller. */
+/**
+ * The methods of the plain `Adapter` serve only the sockets of this server, and throw at once. Those of `ClusterAdapter` return a
+ * rejected promise instead, which the caller of `emit` never sees.
+ */
 const here = Adapter.prototype
 const DONE = Promise.resolve()
 
@@ -55,9 +58,9 @@ const optionsOf = (sent: { rooms: Room[]; except: Room[]; flags: BroadcastFlags 
 })
 
 /**
- * The adapter of one namespace. The base class carries out what other servers send. Its own way of sending is replaced: it hides
- * errors, waits for dead servers, and serves the local sockets a moment late, so that a later `socket.emit` would overtake.
- * So is its way with broadcasts, which adds an argument for recovery, and never frees the callback of a silent client.
+ * The adapter of one namespace. `ClusterAdapter` carries out what other servers send. Its methods for sending are replaced, because they
+ * hide errors, wait for dead servers, and serve the local sockets a moment late, so that a later `socket.emit` would overtake.
+ * Its handling of received broadcasts is replaced too: it adds an argument for recovery, and never frees the callback of a silent client.
  */
 export class NamespaceAdapter extends ClusterAdapter implements Receiver {
   readonly server: unknown
@@ -121,16 +124,17 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
   }
 
   override broadcast(packet: Packet, options: BroadcastOptions): Promise<void> {
-    // With recovery, `socket.emit` comes here too. Only then has a packet an id, which means nothing on other servers.
+    // With `connectionStateRecovery`, `socket.emit` comes here too. Only such a packet can have the id of an acknowledgement. That id
+    // means nothing on other servers, so the packet stays local.
     const isLocal = options.flags?.local === true || packet.id !== undefined
     try {
       if (!isLocal) this.#servers.tell(this.#broadcastOf(packet, options), options.rooms)
     } catch (error) {
-      // `socket.emit` has no limit.
+      // `socket.emit` has no size limit in Socket.IO. So a packet that is too large for the pubsub still goes to its local socket.
       const isTooLarge = (error as RollcallError).code === 'ROLLCALL_LIMIT_EXCEEDED'
       if (!isTooLarge || !this.#mayBeSocketEmit(options)) throw error
     }
-    // The parser must see a local packet in any case, so that a wrong value always throws.
+    // A local packet has not been encoded yet. It is broadcast even to empty rooms, so that a value that the parser refuses always throws.
     if (isLocal || this.hasSocketsIn(options.rooms)) here.broadcast.call(this, packet, options)
     return DONE
   }
@@ -154,8 +158,8 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
   }
 
   /**
-   * Socket.IO waits for one count from each of `serverCount` servers, and for as many acknowledgements as their sum. A count
-   * cannot be taken back when its server dies. So they are reported last, and include only what has come.
+   * Socket.IO waits for a count of clients from each of `serverCount` servers, and for as many acknowledgements as their sum. If a server
+   * died after its count, the call would time out. So the counts are reported last, and of remote clients include only those that answered.
    */
   override broadcastWithAck(
     packet: Packet,
@@ -245,7 +249,8 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
         else this.#askClients({ node, id, parser }, packet, options)
         return
       } catch (error) {
-        // A recursive encoder can reach the end of the stack only here. Other errors of listeners are those of the program.
+        // A custom parser may fail here although it passed on the sender, for example if its recursion overflows this server's stack.
+        // That is logged. Any other error comes from a listener of the program, and is thrown.
         if (parser === undefined || (toError(error).name !== 'RangeError' && parser.canEncode(packet.data)))
           throw error
         const text = `the option parser of Socket.IO cannot encode a packet of another server, which is dropped: ${toError(error).message}`
@@ -257,7 +262,7 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
     this.#servers.answer(node, id, { count: 0 })
   }
 
-  /** Logs a failure. */
+  /** Returns undefined, and logs a warning, if this server cannot decode the chunks. */
   #decode(chunks: Chunks): Packet | undefined {
     let why = 'this server has none'
     try {
@@ -271,8 +276,9 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
   }
 
   /**
-   * Only the timer of an `emit` of Socket.IO frees the callbacks of clients that do not answer. So the request of another server
-   * becomes a local `emit`, which calls `broadcastWithAck` at once. It waits for one count from each server, and for nothing else.
+   * Asks the local clients for acknowledgements on behalf of another server. It goes through a local `emit`, because only the timer of an
+   * `emit` frees the callbacks of clients that never answer. That `emit` calls `broadcastWithAck` at once, which runs `#relayNext`. The
+   * acknowledgements go to the other server, so the `emit` is ended by reporting a count of 0 for each server.
    */
   #askClients(request: ClientRequest, { data }: Packet, options: BroadcastOptions): void {
     this.#relayNext = (packet, reportCount) => {
@@ -298,7 +304,7 @@ export class NamespaceAdapter extends ClusterAdapter implements Receiver {
   #broadcastOf(packet: Packet, options: BroadcastOptions): Message {
     if (this.#parser === undefined) return this.#messageOf(MessageType.BROADCAST, options, { packet })
     const { chunks, data } = this.#parser.encodeEvent(packet.data)
-    // A decoder may change values, and the clients of all servers must get the same.
+    // Encoding and decoding may change a value. So the local clients get the decoded data too, as those of the other servers do.
     packet.data = data
     return this.#messageOf(ENCODED_BROADCAST, options, { packet: chunks })
   }

@@ -3,14 +3,14 @@ import { clearTimeout, setTimeout } from '../../base/timers.ts'
 import type { Parser } from './parser.ts'
 import { TIMEOUT_MS, type Servers } from './servers.ts'
 
-/** A long list of sockets waits for the server that has asked after so many bytes, so that it does not fill the queue. */
+/** An answer to `fetchSockets` waits after this many bytes until the asking server has them, so that it does not overflow the queue. */
 const FLUSH_BYTES = 1024 * 1024
 
 /** A request of another server to the clients of this one. */
 export interface ClientRequest {
   readonly node: string
   readonly id: string
-  /** Set if the request came in its encoding. */
+  /** The custom parser, if the request was encoded with it. The acknowledgements are then encoded with it too. */
   readonly parser: Parser | undefined
 }
 
@@ -33,7 +33,7 @@ export class Answers {
     this.#servers = servers
   }
 
-  /** The program will call `value`, or never answer. */
+  /** Notes a `serverSideEmit` that expects an acknowledgement. The program may never give one, so the request is forgotten after 5 s. */
   expectValue(node: string, id: string): void {
     const timer = setTimeout(() => this.forget(node, id), TIMEOUT_MS).unref()
     this.#open.set(keyOf(node, id), { node, id, free: () => clearTimeout(timer) })

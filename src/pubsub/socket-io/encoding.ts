@@ -1,11 +1,11 @@
 import { isArrayBuffer, isDate } from 'node:util/types'
 import { RollcallError, toError } from '../../base/errors.ts'
 
-// Socket.IO takes all that `JSON.stringify` takes, with binary data at any depth. On the wire, that is the length of a JSON text,
-// the text, and then the binary parts. The text lists where each part belongs, so no value of a user is taken for a marker.
+// Socket.IO accepts all that `JSON.stringify` accepts, with binary data at any depth. The encoding is the offset at which a JSON text
+// ends, the text, and then the binary parts. The text lists the path of each part, so no value of a user can be mistaken for a placeholder.
 //
-// The parser of Socket.IO gives a packet without binary data to `JSON.stringify` as it is, and of any other it makes a copy first.
-// The results differ for some values, such as an array with `toJSON`. So this file has the same two ways.
+// The parser of Socket.IO passes a packet without binary data straight to `JSON.stringify`, and copies any other packet first.
+// The results differ for some values, such as an array with `toJSON`. This file does the same, so remote clients get what local ones get.
 
 type Key = string | number
 type Holder = Record<Key | symbol, unknown>
@@ -13,7 +13,7 @@ type Part = readonly [path: readonly Key[], bytes: Uint8Array]
 
 const LENGTH_BYTES = 4
 const ROOM_FOR_LENGTH = ' '.repeat(LENGTH_BYTES)
-/** The parser is recursive. Near the end of the stack, a value could pass on this server, and throw on another. */
+/** Socket.IO's parser is recursive. Without a limit, a very deep value could pass on this server, and overflow the stack on another. */
 const MAX_DEPTH = 1_000
 
 const isObject = (value: unknown): value is Holder => typeof value === 'object' && value !== null
@@ -30,7 +30,7 @@ function checkDepth(depth: number): void {
   if (depth > MAX_DEPTH) throw new RangeError(`it contains itself, or has more than ${MAX_DEPTH} levels`)
 }
 
-/** What stands for an object in JSON. A `Date` is left to `JSON.stringify`. */
+/** The result of an object's `toJSON`, if it has one. Arrays, binary data and a `Date` are returned as they are. */
 function jsonOf(value: unknown): unknown {
   if (!isObject(value) || typeof value['toJSON'] !== 'function') return value
   return Array.isArray(value) || isBinary(value) || isDate(value)
@@ -68,7 +68,7 @@ function withoutBytes(given: unknown, path: Key[], parts: Part[]): unknown {
     return copy
   }
   if (Array.isArray(value)) return Array.from(value, copyOf)
-  // A `toJSON` in the copy could move a part away from its path.
+  // Drop a method `toJSON`: `JSON.stringify` would call it on the copy, and the paths of the binary parts might not fit its result.
   const entries = Object.entries(value).filter(
     ([key, inner]) => key !== 'toJSON' || typeof inner !== 'function',
   )

@@ -10,7 +10,7 @@ export interface ParserOption {
   }
 }
 
-/** What a parser makes of one packet. A text is its bytes in an array, because JSON would escape it a second time. */
+/** One packet, as a custom parser encodes it. A string chunk travels as `[Buffer]`, because JSON would escape its text a second time. */
 export type Chunks = readonly (ArrayBufferView | ArrayBuffer | [Buffer])[]
 
 /** The types of packets in the protocol of Socket.IO. */
@@ -30,8 +30,8 @@ export class Parser {
   }
 
   /**
-   * Takes the name of an event and its arguments. `data` is what other servers will read from the chunks. Throws
-   * `ROLLCALL_INVALID_ARGUMENT`, also if they could not pass it on.
+   * Encodes the name of an event and its arguments. The returned `data` is what other servers will decode from the chunks. Throws
+   * `ROLLCALL_INVALID_ARGUMENT` if the parser cannot encode or decode them, or cannot encode the decoded values again.
    */
   encodeEvent(data: readonly unknown[]): { readonly chunks: Chunks; readonly data: unknown[] } {
     const chunks = this.#encode({ type: EVENT, data, nsp: this.#nsp })
@@ -41,7 +41,7 @@ export class Parser {
     } catch (cause) {
       throw refusal('decode', cause)
     }
-    // Each server encodes it again for its clients.
+    // Each server will encode the decoded packet for its clients. Try that here, so that a failure throws to the caller of `emit`.
     this.#encode({ ...packet, nsp: this.#nsp })
     return { chunks, data: packet.data }
   }

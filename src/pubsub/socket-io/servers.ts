@@ -30,7 +30,7 @@ interface Request {
 export interface Receiver {
   /** The server of Socket.IO. */
   readonly server: unknown
-  /** No rooms stand for the whole namespace. */
+  /** An empty list means the whole namespace. */
   hasSocketsIn(rooms: readonly Room[]): boolean
   receive(message: ClusterMessage): void
   /** Answers no more requests, and frees their timers. */
@@ -110,7 +110,7 @@ export class Servers {
 
   /** Throws as `tell`. Resolves when each server has answered or is gone. */
   ask(message: Message, take: Request['take'], timeoutMs = TIMEOUT_MS): Promise<void> {
-    // The time keeps apart the ids of a node that restarts with the same identity.
+    // With the time in the id, a node that restarts under the same identity does not take an old answer for that of a new request.
     const requestId = `${Date.now()}-${this.#nextId++}`
     const owed = new Map(this.others.map((node) => [node, Infinity]))
     this.tell({ ...message, data: { ...message.data, requestId } })
@@ -130,7 +130,10 @@ export class Servers {
     })
   }
 
-  /** Throws as `tell`. Returns the bytes that were sent. It is no loss if the server that has asked has gone, or this one. */
+  /**
+   * Throws as `tell`. Returns the size of the encoded answer. If the asking server has gone, or this pubsub has closed, nothing is
+   * published, so no dropped message is counted.
+   */
   answer(to: string, requestId: string, answer: Answer): number {
     const bytes = encode([requestId, answer])
     if (this.others.includes(to)) this.pubsub.publish('answer', bytes, { to })
