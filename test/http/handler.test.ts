@@ -204,7 +204,7 @@ describe('options', () => {
   test.each<[object, string]>([
     [
       { tokens: 't' },
-      'there is no option "tokens". The options are allowAnyone, page, metrics, maxBodyBytes, requestsPerSecond, maxStreams, maxRegistrations, heartbeatMs, maxBufferBytes, maxStreamsPerAddress, maxRegistrationsPerAddress, token, readToken, adminToken, hosts, clock',
+      'there is no option "tokens". The options are token, readToken, adminToken, allowAnyone, page, metrics, hosts, maxBodyBytes, requestsPerSecond, maxStreams, maxStreamsPerAddress, maxRegistrations, maxRegistrationsPerAddress, heartbeatMs, maxBufferBytes, clock',
     ],
     [
       { metrics: true },
@@ -238,15 +238,15 @@ describe('options', () => {
       { hosts: ['localhost:80'] },
       'The option hosts is an array: must be an array with at least one host name or address, each without a port',
     ],
-    [{ maxBodyBytes: 0 }, 'The option maxBodyBytes is 0: must be a whole number, at least 1'],
-    [{ maxStreams: -1 }, 'The option maxStreams is -1: must be a whole number, at least 0'],
+    [{ maxBodyBytes: 0 }, 'The option maxBodyBytes is 0: must be a whole number of at least 1'],
+    [{ maxStreams: -1 }, 'The option maxStreams is -1: must be a whole number of at least 0'],
     [{ maxStreamsPerAddress: 0 }, 'The option maxStreamsPerAddress is 0: must be a number above 0'],
-    [{ maxRegistrations: 1.5 }, 'The option maxRegistrations is 1.5: must be a whole number, at least 0'],
+    [{ maxRegistrations: 1.5 }, 'The option maxRegistrations is 1.5: must be a whole number of at least 0'],
     [
       { heartbeatMs: 2 ** 31 },
-      'The option heartbeatMs is 2147483648: must be a whole number, from 1 to 2147483647',
+      'The option heartbeatMs is 2147483648: must be a whole number from 1 to 2147483647',
     ],
-    [{ maxBufferBytes: '1' }, 'The option maxBufferBytes is "1": must be a whole number, at least 1'],
+    [{ maxBufferBytes: '1' }, 'The option maxBufferBytes is "1": must be a whole number of at least 1'],
     [{ requestsPerSecond: 0 }, 'The option requestsPerSecond is 0: must be a number above 0'],
     [{ requestsPerSecond: NaN }, 'The option requestsPerSecond is NaN: must be a number above 0'],
   ])('%o is rejected', async (options, message) => {

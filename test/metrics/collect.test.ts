@@ -475,8 +475,8 @@ test.each([
     { prefix: 7 },
     'The option prefix is 7: must be a valid start of a Prometheus metric name: letters, digits, _ and :, not a digit first',
   ],
-  [{ maxServices: -1 }, 'The option maxServices is -1: must be a whole number, at least 0'],
-  [{ maxServices: 1.5 }, 'The option maxServices is 1.5: must be a whole number, at least 0'],
+  [{ maxServices: -1 }, 'The option maxServices is -1: must be a whole number of at least 0'],
+  [{ maxServices: 1.5 }, 'The option maxServices is 1.5: must be a whole number of at least 0'],
   [{ maxService: 1 }, 'there is no option "maxService". The options are register, prefix, maxServices'],
 ])('an invalid option is rejected: %o', async (options, message) => {
   await withOneNode((registry) => {

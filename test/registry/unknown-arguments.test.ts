@@ -124,9 +124,6 @@ const REGISTRY = {
   reauthorize: NONE,
   subscribe: [({ registry }) => registry.subscribe('all' as never)],
   attach: NONE,
-  hasLost: NONE,
-  registerServed: NONE,
-  whyMissed: NONE,
   reload: [
     ...withOptions(({ registry }, changes) => registry.reload(changes)),
     ({ registry }) => registry.reload({ authorize: 'all' as never }),

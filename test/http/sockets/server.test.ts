@@ -95,14 +95,14 @@ describe('a server', () => {
 
   test.each<[HttpServerOptions, string]>([
     [{ host: '' }, 'The option host is "": must be an address or a host name'],
-    [{ port: 65_536 }, 'The option port is 65536: must be a whole number, from 0 to 65535'],
-    [{ port: 1.5 }, 'The option port is 1.5: must be a whole number, from 0 to 65535'],
-    [{ maxConnections: 0 }, 'The option maxConnections is 0: must be a whole number, at least 1'],
+    [{ port: 65_536 }, 'The option port is 65536: must be a whole number from 0 to 65535'],
+    [{ port: 1.5 }, 'The option port is 1.5: must be a whole number from 0 to 65535'],
+    [{ maxConnections: 0 }, 'The option maxConnections is 0: must be a whole number of at least 1'],
     [
       { prot: 1 } as HttpServerOptions,
       'there is no option "prot". The options are allowAnyone, page, metrics, maxBodyBytes, requestsPerSecond, maxStreams, maxRegistrations, heartbeatMs, maxBufferBytes, maxStreamsPerAddress, maxRegistrationsPerAddress, token, readToken, adminToken, hosts, clock, host, port, maxConnections, maxConnectionsPerAddress',
     ],
-    [{ maxBodyBytes: 0 }, 'The option maxBodyBytes is 0: must be a whole number, at least 1'],
+    [{ maxBodyBytes: 0 }, 'The option maxBodyBytes is 0: must be a whole number of at least 1'],
   ])('rejects %o', async (options, message) => {
     await expect(serveHttp(fixture.registry, options)).rejects.toMatchObject({
       code: 'ROLLCALL_INVALID_ARGUMENT',

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { checkDrain, type DrainOptions } from '../../../src/registry/registration/drain-options.ts'
+import { readAll } from '../../../src/base/option-table.ts'
+import { DRAIN_OPTIONS, type DrainOptions } from '../../../src/registry/registration/drain-options.ts'
 import { untilDrained } from '../../../src/registry/registration/drain.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import type { Timer } from '../../../src/base/time/clock.ts'
@@ -161,7 +162,7 @@ describe('a drain', () => {
   test.each([[{ graceMs: -1 }], [{ graceMs: NaN }], [{ settleMs: '1' }], [{ until: true }], [{ grace: 1 }]])(
     'refuses %j',
     (options) => {
-      expect(codeOf(() => checkDrain(options as DrainOptions))).toBe('ROLLCALL_INVALID_ARGUMENT')
+      expect(codeOf(() => readAll(DRAIN_OPTIONS, options as DrainOptions))).toBe('ROLLCALL_INVALID_ARGUMENT')
     },
   )
 })
