@@ -86,7 +86,7 @@ export class OwnMember {
 
   subscribed(): void {
     this.sender.hasSubscribed = true
-    if (this.sender.isWaitingForMembers) this.#board.local.waits.wake()
+    this.#board.local.waits.wake()
   }
 
   setIdle(isIdle: boolean): void {
@@ -134,6 +134,10 @@ export class OwnMember {
       await this.#findMembers()
     }
     await this.sender.flush(only)
+    if (!this.sender.isHoldingForLate || !this.#awaitsLateMembers()) return
+    this.#hasHeld = true
+    await this.#findLateMembers()
+    await this.sender.flush(only)
   }
 
   /**
@@ -159,7 +163,7 @@ export class OwnMember {
     if (isLast) {
       board.members.delete(this.#name)
       await this.sender.finish()
-      if (this.#hasHeld && this.others.length > 0 && this.#mayLackMembers())
+      if (this.#hasHeld && this.others.length > 0 && (this.#mayLackMembers() || this.#awaitsLateMembers()))
         board.losses.logLoneSeed(this.#name)
       board.remove(this.sender)
     }
@@ -226,7 +230,7 @@ export class OwnMember {
    */
   #mayLackMembers(): boolean {
     const [{ knowledge, tracker }, isJob] = [this.#board.local, !this.sender.hasSubscribed]
-    if (!knowledge.has(isJob ? 'job' : 'pubsub')) return true
+    if (!knowledge.has('pubsub')) return true
     const { firstSyncAt = -Infinity, hasInformedPeer, wereSeedsDown } = knowledge.state
     if (hasInformedPeer || this.#createdAt >= firstSyncAt + MAX_WAIT_MS || tracker.nodes().length > 2)
       return false
@@ -245,8 +249,29 @@ export class OwnMember {
     if (views.neighbours().length > 0) await deliveries.exchanged()
   }
 
+  /** Whether this is a job whose seed has started less than 5 s ago. If that was a restart, further members are about to dial the seed. */
+  #awaitsLateMembers(): boolean {
+    const { knowledge } = this.#board.local
+    return !this.sender.hasSubscribed && knowledge.has('pubsub') && !knowledge.has('job')
+  }
+
+  async #findLateMembers(): Promise<void> {
+    const { waits, deliveries } = this.#board.local
+    await waits.until(() => (this.#awaitsLateMembers() ? undefined : 'assumed'))
+    await deliveries.exchanged()
+  }
+
   async #stopHolding(): Promise<void> {
+    const { local } = this.#board
     if (this.#mayLackMembers()) await this.#findMembers()
+    if (this.#awaitsLateMembers()) {
+      // A new subscriber must not get old messages. So only unknown nodes that started before this one get them. If a wrong wall clock
+      // makes such a node look younger, it reports a gap instead.
+      const known = new Set(local.tracker.nodes().map(({ id }) => id))
+      const lifeOf = (node: NodeId): number => local.nodeInfo(node)?.incarnation ?? Infinity
+      this.sender.stopHolding((node) => !known.has(node) && lifeOf(node) < lifeOf(local.tracker.id))
+      await this.#findLateMembers()
+    }
     this.sender.stopHolding()
   }
 

@@ -40,6 +40,11 @@ interface Early {
   isForOthers: boolean
 }
 
+/** The same batches, kept longer for the members that a restarted seed has yet to hear from. */
+interface Late extends Early {
+  readonly isFor: (node: NodeId) => boolean
+}
+
 /** Gives the batches of this node to the outbox of each member. */
 export class MessageSender {
   readonly end: PubSubEnd
@@ -61,6 +66,7 @@ export class MessageSender {
     served: new Map(),
     isForOthers: false,
   }
+  #late: Late | undefined
   /** When the last batch was made. */
   #publishedAt: number | undefined
   #series = 0
@@ -85,7 +91,8 @@ export class MessageSender {
       return true
     }
     const fits = this.#batches.add(draft, to, this.maxQueueBytes)
-    if (this.#early !== undefined) this.#early.isForOthers ||= to !== this.#self.node
+    const held = this.#early ?? this.#late
+    if (held !== undefined) held.isForOthers ||= to !== this.#self.node
     this.#local.pubsub.counts.sent++
     this.#writeSoon()
     return fits
@@ -101,14 +108,24 @@ export class MessageSender {
     return this.#early?.isForOthers === true
   }
 
+  get isHoldingForLate(): boolean {
+    return (this.#early ?? this.#late)?.isForOthers === true
+  }
+
   get isWaitingForMembers(): boolean {
     return this.#early !== undefined
   }
 
-  /** Keeps no more messages for unknown members, and counts those that nobody has got. */
-  stopHolding(): void {
+  /**
+   * Keeps no more messages for unknown members, and counts those that nobody has got.
+   *
+   * @param isLate - until the next call, it still keeps them for the members on these nodes
+   */
+  stopHolding(isLate?: (node: NodeId) => boolean): void {
     this.seal()
     this.update()
+    const held = this.#early ?? this.#late
+    this.#late = isLate && held && { ...held, isFor: isLate }
     if (this.#early === undefined) return
     const { queue, served } = this.#early
     const { hasSubscribed } = this
@@ -194,7 +211,8 @@ export class MessageSender {
   #newOutbox({ node, id }: ListedEnd): Outbox {
     const ids = { sender: this.end.id, receiver: id, series: this.#series++ }
     const key = keyOf({ node, id })
-    const early = this.#early?.served.has(key) === false ? this.#early : undefined
+    const held = this.#early ?? (this.#late?.isFor(node) === true ? this.#late : undefined)
+    const early = held?.served.has(key) === false ? held : undefined
     const outbox = new Outbox(this.#local, node, ids, early ? undefined : this.#publishedAt)
     if (early === undefined) return outbox
     early.served.set(key, outbox)
@@ -222,8 +240,9 @@ export class MessageSender {
     if (isGiven)
       for (const outbox of this.links.values())
         if (!outbox.isWanted && this.#isFor(batch, outbox)) outbox.missed += batch.count
-    if (this.#early !== undefined) this.#early.queue.push(batch, this.maxQueueBytes)
-    else if (!isGiven) this.#parts.drop('no-member', batch.count)
+    const held = this.#early ?? this.#late
+    held?.queue.push(batch, this.maxQueueBytes)
+    if (this.#early === undefined && !isGiven) this.#parts.drop('no-member', batch.count)
   }
 
   /** Returns whether the batch now waits for this member. */

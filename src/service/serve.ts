@@ -91,8 +91,8 @@ export async function serve<Metadata extends object>(
   const isLate = lifecycle.isShutDown
   let endReport = (): void => undefined
   // Under systemd, a node that is no seed may be the first too. The old process has stopped already, so waiting would protect nothing.
-  const isForSeeds = aloneMs === undefined && !isAwaitedBySystemd()
-  registry.internals.local.knowledge.setFirstNodeRule(service.name, { aloneMs, isForSeeds })
+  const rule = { aloneMs, isForSeeds: aloneMs === undefined && !isAwaitedBySystemd() }
+  registry.internals.local.knowledge.setFirstNodeRule(service.name, rule)
   try {
     registration = registry.internals.registrations.serve(
       simulated === undefined ? service : { ...service, address: simulated.address },
@@ -101,7 +101,7 @@ export async function serve<Metadata extends object>(
     endReport = reportLongWait(registry, registration)
     if (registration.active) registration.endSignal.addEventListener('abort', closeServer)
     else closeServer()
-    if (await registration.whenServing(observation)) served = registration
+    if (await registration.whenServing(observation, rule)) served = registration
     else if (!registration.isDraining && !lifecycle.isShutDown) throw endedEarly(registry, service.name)
   } catch (error) {
     registration?.unregister()

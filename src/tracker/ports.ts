@@ -92,7 +92,7 @@ export interface TransportEvents {
    * @param hasTimedOut - the transport closed it, because the neighbour was silent. That is no sign of its death
    */
   disconnected(peer: NodeId, hasTimedOut?: boolean): void
-  /** @internal A seed or a saved peer has a new result. Without this event, the node notices that at its next tick. */
+  /** The result of `seeds` or `hasUntriedPeers` has changed. Without this event, the node notices that at its next tick. */
   seedsChanged?(): void
   /** @internal A neighbour has opened a further connection. */
   connectedAgain?(peer: NodeId): void
@@ -244,6 +244,8 @@ export interface Joining {
   seeds?(): readonly SeedState[]
   /** Whether peers of an earlier run remain whose dial has not failed. Optional: `announced` and `whenReady` wait for them. */
   hasUntriedPeers?(): boolean
+  /** @internal Whether the operating system has chosen each port at which it listens. */
+  readonly hasRandomPort?: boolean
   /** @internal Whether this item of `dials` is a peer of an earlier run, at whose addresses nothing answers. */
   isSavedPeerGone?(where: string): boolean
   /** @internal Dials the seeds at which nothing listens, without waiting for their back-off. */

@@ -39,7 +39,7 @@ test('the page lists every reason why a node is down or suspected', () => {
   const { reason, suspicion } = OPENAPI.components.schemas['Node']?.properties ?? {}
   const valuesUnder = (heading: string) => tableUnder(reference('events'), heading).map(([value]) => value)
   expect(valuesUnder('Reasons')).toEqual(expect.arrayContaining([...(reason?.enum ?? [])]))
-  expect([...valuesUnder('Suspicions'), 'flapping']).toEqual(suspicion?.enum)
+  expect(new Set([...valuesUnder('Suspicions'), 'flapping'])).toEqual(new Set(suspicion?.enum))
 })
 
 describe('tables that are written by the code', () => {

@@ -110,3 +110,13 @@ test.each([
   }
   expect(hasAll(local as never, 0)).toBe(isComplete)
 })
+
+test('a lone server stays authoritative when the first other node joins it', () =>
+  withSite(1, {}, async (site) => {
+    const { net, nodes } = site
+    await net.run(40_000)
+    const node = await SimNode.start({ net, name: 'second', join: [nodes[0].address], options: {} })
+    await net.settle(node.registry.whenReady())
+    await net.run(2_000)
+    expect(namesOf(site)).toEqual(['a'])
+  }))

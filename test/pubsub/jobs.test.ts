@@ -99,6 +99,35 @@ it('at the first start of a cluster, two subscribers neither wait nor warn', () 
     expect([a.seen, warnings]).toEqual([[1], []])
   }))
 
+it('in a new cluster, a later subscriber gets no earlier message of a node that only publishes', () =>
+  simulate({ seed: 1, realistic: true }, async (net) => {
+    const { logger, warnings } = keptLog()
+    const start = (name: string) => SimNode.start({ net, name, join: [simAddress('a')], options: { logger } })
+    const [seed, node] = [await start('a'), await start('b')]
+    const [first, job] = [listen(seed), listen(node, { publishOnly: true })]
+    await net.settle(Promise.all([first.pubsub.whenReady(), job.pubsub.whenReady()]))
+    publishAll(job, [1])
+    await net.run(300)
+    await net.settle(first.pubsub.close())
+    const later = [listen(seed), listen(await start('c'))]
+    await net.settle(Promise.all(later.map(({ pubsub }) => pubsub.whenReady())))
+    publishAll(job, [2])
+    expect(net.clock.now()).toBeLessThan(4_000)
+    await net.run(300)
+    await net.settle(Promise.all([job, ...later].map(({ pubsub }) => pubsub.close())))
+    expect([first, ...later].map(({ seen }) => seen)).toEqual([[1], [2], [2]])
+    expect(warnings).toEqual([])
+  }))
+
+it('a job does not wait for a node that has long run alone, because its own seed is down', () =>
+  simulate({ seed: 1, realistic: true }, async (net) => {
+    const start = { net, name: 'a', join: [simAddress('gone')], options: { logger: false as const } }
+    const member = listen(await SimNode.start(start))
+    await net.run(60_000)
+    const { ms, lines } = await runJob(net, true)
+    expect([member.seen, lines, ms < 1_000]).toEqual([[1], [], true])
+  }))
+
 it('a job does not wait for a lone seed that has run for 5 s', () =>
   simulate({ seed: 1, realistic: true }, async (net) => {
     const [seed] = await members(1, { net })

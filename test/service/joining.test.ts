@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { Monitor } from '../../src/index.ts'
+import { createPresence } from '../../src/presence/index.ts'
 import { createClient, serve } from '../../src/service/index.ts'
 import { cluster, simAddress, SimNode, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { keptLog } from '../support/kept-log.ts'
@@ -116,4 +117,31 @@ test('an instance on a node that has had the entries is ready at once, also whil
     serve(node.registry, Billing, paid).catch(() => undefined)
     await net.run(10)
     expect(states).toEqual(['ready'])
+  }))
+
+test('each serve of one name has its own aloneMs', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const node = await start(net, 'a', ['gone'])
+    const first = serve(node.registry, Billing, paid, { aloneMs: 1_000 })
+    const second = vi.fn()
+    serve(node.registry, { ...Billing, version: '3.0.0' }, paid).then(second, () => undefined)
+    expect((await net.settle(first, 1_100)).ready).toBe(true)
+    await net.run(20_000)
+    expect(second).not.toHaveBeenCalled()
+  }))
+
+test('during a slow first sync, status reports who is online after 5 s, and who is offline only at its end', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { node } = await joinSlowly(net, 10_000)
+    const reports: unknown[] = []
+    const presence = createPresence(node.registry, { graceMs: 0 })
+    presence.on('status', ({ topic, online }) => topic === 'room' && reports.push(online))
+    const tab = new Monitor()
+    presence.set(tab, 'room', 'ada')
+    await net.run(5_500)
+    expect(reports).toEqual([true])
+    tab.close()
+    await net.run(1_000)
+    expect([reports, node.tracker.list('users').length]).toEqual([[true], 0])
+    await net.until('the leave is reported', 30_000, () => reports.includes(false))
   }))

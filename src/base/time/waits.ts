@@ -40,5 +40,5 @@ export const beforeAbort = <T>(work: Promise<T>, signal: AbortSignal): Promise<T
     const abort = (): void => reject(signal.reason as Error)
     signal.addEventListener('abort', abort, { once: true })
     if (signal.aborted) abort()
-    work.then(resolve, reject)
+    void work.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort))
   })

@@ -202,6 +202,7 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
   #waitsForSync({ registry }: InstanceSource): boolean {
     const { knowledge } = registry.internals.local
     if (knowledge.has('calls')) return false
+    this.#stopWaiting?.()
     this.#stopWaiting = knowledge.when('calls', this.#update)
     return true
   }

@@ -67,6 +67,15 @@ const isJoinOverdue: Question = (known) => {
 
 const isCaughtUp: Question = ({ pause, caughtUp }) => (pause === undefined ? caughtUp : undefined)
 
+/** A node that closes shows no further instance, so nothing is left to wait for. */
+const hasInstances: Question = (known, rule) =>
+  known.life === 'open'
+    ? isCaughtUp(known, rule) && (hasJoined(known, rule) ?? after(MAX_WAIT_MS, known))
+    : 'timed-out'
+
+const showsFirstSync: Question = (known, rule) =>
+  known.start.is === 'syncing' ? undefined : hasFirstSync(known, rule)
+
 const ANY: readonly Outcome[] = ['proven', 'assumed', 'timed-out']
 const NO_GUESS: readonly Outcome[] = ['proven', 'timed-out']
 
@@ -83,19 +92,15 @@ const NEEDS = {
   /** Until this is met, the registry is `degraded`. */
   caughtUp: [isCaughtUp, ANY],
   /** Until this is met, a call that finds no instance waits. */
-  calls: [
-    (known, rule) => isCaughtUp(known, rule) && (hasJoined(known, rule) ?? after(MAX_WAIT_MS, known)),
-    ANY,
-  ],
+  calls: [hasInstances, ANY],
   /** Until this is met, the feeds of a node that has not joined answer 503, even if it knows instances. */
   feeds: [isJoinOverdue, ANY],
   /** The first list of a subscriber, and `responsible`. */
   presence: [hasFirstSync, ANY],
-  /**
-   * The event `status`. It also waits while the node is `syncing`: the reminder that a user has left one node can arrive before the entries
-   * of the node to which that user has moved.
-   */
-  status: [(known, rule) => (known.start.is === 'syncing' ? undefined : hasFirstSync(known, rule)), ANY],
+  /** The event `status`. */
+  status: [(known, rule) => showsFirstSync(known, rule) ?? after(MAX_WAIT_MS, known), ANY],
+  /** A `status` that says offline. The reminder that a user has left one node can arrive before the entries of the user's next node. */
+  offline: [showsFirstSync, ANY],
   /** Until this is met, a pubsub keeps its messages for members that it does not know yet. */
   pubsub: [knowsNodes, ANY],
   /**

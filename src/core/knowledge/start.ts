@@ -11,6 +11,7 @@ export function withLeads(known: Knowledge, around: Surroundings): Knowledge {
   const hasNeighbours = around.neighbours().length > 0
   const isSeed = seeds.some(({ isOwn, found }) => isOwn || found === 'self')
   const isSearching = known.firstSyncAt === undefined && !hasNeighbours
+  const newForMs = around.hasRandomPort ? 0 : MAX_WAIT_MS
   return {
     ...known,
     leads,
@@ -21,7 +22,7 @@ export function withLeads(known: Knowledge, around: Surroundings): Knowledge {
     wereSeedsDown: known.wereSeedsDown || (isSearching && leads === 'failed'),
     // A seed, or a node with nobody to dial, may have restarted while its cluster lives on. The others get some time to find it again. Any
     // other node learns `newUntil` from a sync, because nobody looks for it.
-    newUntil: known.newUntil ?? (isSeed || leads === 'none' ? known.startedAt + MAX_WAIT_MS : undefined),
+    newUntil: known.newUntil ?? (isSeed || leads === 'none' ? known.startedAt + newForMs : undefined),
   }
 }
 

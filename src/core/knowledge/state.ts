@@ -116,6 +116,8 @@ export interface Seed {
 export interface Surroundings {
   readonly limits: { readonly broadcastPeriodMs: number; readonly downPeriodMs: number }
   readonly countsSeeds: boolean
+  /** No other node can have had its address, so it is no restarted seed. */
+  readonly hasRandomPort: boolean
   readonly seeds: () => readonly Seed[]
   readonly hasUntriedPeers: () => boolean
   /** Whether the transport keeps dialling something. Saved peers that are gone do not count. */

@@ -40,16 +40,21 @@ export function step(
     next = { ...next, start: { ...next.start, is: 'informed' } }
   if (!hasStarted(next)) next = withLeads(next, around)
   next = catchUp({ ...next, start: nextStart(next, around, effects) }, around, effects)
-  const hasGap = next.isCutOff || around.isFull() || awaitsFirstSync(next)
+  // A node that had nobody to join has missed nothing when the first other node joins it.
+  const isJoining = awaitsFirstSync(next) && (next.hasSeeds || next.wholeSince === undefined)
+  const hasGap = next.isCutOff || around.isFull() || isJoining
   return { next: { ...next, wholeSince: hasGap ? undefined : (next.wholeSince ?? now) }, effects }
 }
 
 function afterSync(known: Knowledge, event: Synced, around: Surroundings): Knowledge {
-  const { now, firstSyncAt, newUntil = now + MAX_WAIT_MS } = known
+  const { now, firstSyncAt } = known
   const { hasJoined = false, newForMs = 0 } = event.says
   const pause = known.pause && pauseAfterSync(known.pause, event)
   const hasInformedPeer = known.hasInformedPeer || (firstSyncAt === undefined && hasJoined)
-  const complete = { firstSyncAt: firstSyncAt ?? now, newUntil: Math.min(newUntil, now + newForMs) }
+  // A peer that has never joined may be old, but it brings no other node. So it does not shorten the wait for them.
+  const offered = now + Math.min(newForMs, MAX_WAIT_MS)
+  const newUntil = Math.min(known.newUntil ?? offered, hasJoined ? offered : Infinity)
+  const complete = { firstSyncAt: firstSyncAt ?? now, newUntil }
   return { ...known, pause, hasInformedPeer, ...(!around.isFetching() && complete) }
 }
 

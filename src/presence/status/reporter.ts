@@ -209,6 +209,7 @@ export class StatusReporter {
         this.#schedule()
         break
       }
+      if (!change.online && !this.#local.knowledge.has('offline')) continue
       // A user of this node is reported only when the deputy has its entry. If this node were killed before that,
       // nobody would report that the user has left (R2).
       const join = change.online ? change.entry : change.visit?.entry

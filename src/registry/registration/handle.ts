@@ -3,6 +3,7 @@ import type { Server as HttpServer } from 'node:http'
 import { readAll } from '../../base/option-table.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { hidePasswords } from '../../base/passwords.ts'
+import type { FirstNodeRule } from '../../core/knowledge/needs.ts'
 import { monitorState } from '../../tracker/monitors/monitor.ts'
 import { argumentError, checkOptions } from '../../base/validation.ts'
 import { DRAIN_OPTIONS, type DrainOptions } from './drain-options.ts'
@@ -98,11 +99,11 @@ export class RegistrationHandle implements AsyncDisposable {
   }
 
   /** @internal Like `whenReady`, but also on the first node of a cluster. Only this wait lets an instance that began as `joining` become ready. */
-  whenServing(options: WhenReadyOptions): Promise<boolean> {
-    const [{ knowledge }, { name }] = [this.#parts.host, this.#entry.definition]
+  whenServing(options: WhenReadyOptions, rule: FirstNodeRule): Promise<boolean> {
+    const { knowledge } = this.#parts.host
     const isReady = (): boolean => {
-      if (this.#entry.isJoining && knowledge.has('handler', name)) this.#entry.endJoining()
-      return this.ready && knowledge.has('serving', name)
+      if (this.#entry.isJoining && knowledge.has('handler', rule)) this.#entry.endJoining()
+      return this.ready && knowledge.has('serving', rule)
     }
     return this.#untilProven(options, () => this.#untilDelivered(isReady))
   }

@@ -21,6 +21,7 @@ export function createKnowledge(options: ResolvedTrackerOptions, parts: Knowledg
   const around: Surroundings = {
     limits: options,
     countsSeeds: transport.untilAccepted !== undefined,
+    hasRandomPort: transport.hasRandomPort === true,
     seeds: () => transport.seeds?.() ?? [],
     hasUntriedPeers: () => transport.hasUntriedPeers?.() === true,
     isDialling: () =>

@@ -2,7 +2,7 @@ import { outsideRequests } from '../../base/context.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import type { Ticker } from '../../base/time/ticker.ts'
 import { queueMicrotask } from '../../base/timers.ts'
-import { outcomeFor, type FirstNodeRule, type Need } from '../../core/knowledge/needs.ts'
+import { awaitsFirstSync, outcomeFor, type FirstNodeRule, type Need } from '../../core/knowledge/needs.ts'
 import { MIN_PAUSE_MS } from '../../core/knowledge/pause.ts'
 import type { Effect, Event, Knowledge, Outcome, Surroundings } from '../../core/knowledge/state.ts'
 import { deadlinesOf, firstKnowledge, hasStarted, step } from '../../core/knowledge/step.ts'
@@ -20,7 +20,9 @@ export class NodeKnowledge {
   readonly #ports: KnowledgePorts
   readonly #listeners = new Set<() => void>()
   /** By service. */
-  readonly #rules = new Map<string | undefined, FirstNodeRule>()
+  readonly #rules = new Map<string, FirstNodeRule>()
+  /** The times from which these rules let the node count as the first. */
+  readonly #aloneAt = new Set<number>()
   #state: Knowledge
   #preview: Knowledge | undefined
   #isOutdated = false
@@ -43,9 +45,9 @@ export class NodeKnowledge {
     return this.#preview
   }
 
-  /** @param service - `serve` decides for its service when this node counts as the first */
-  has(need: Need, service?: string): boolean {
-    return outcomeFor(need, this.state, this.#rules.get(service)) !== undefined
+  /** @param rule - `serve` decides when this node counts as the first. A service stands for the rule of its last `serve` */
+  has(need: Need, rule?: FirstNodeRule | string): boolean {
+    return outcomeFor(need, this.state, typeof rule === 'string' ? this.#rules.get(rule) : rule) !== undefined
   }
 
   /**
@@ -53,8 +55,11 @@ export class NodeKnowledge {
    * it is one of these, or is behind after a pause.
    */
   get wholeMs(): number {
-    const [{ wholeSince, pause }, { runTime }] = [this.state, this.#ports.ticker]
-    return wholeSince === undefined || pause ? -1 : runTime(this.#options.clock.now()) - runTime(wholeSince)
+    const [{ state }, { runTime }] = [this, this.#ports.ticker]
+    const { wholeSince, pause } = state
+    return wholeSince === undefined || pause || awaitsFirstSync(state)
+      ? -1
+      : runTime(this.#options.clock.now()) - runTime(wholeSince)
   }
 
   /** Calls back after each change, within the step. Returns a function that ends this. */
@@ -83,6 +88,7 @@ export class NodeKnowledge {
   setFirstNodeRule(service: string, rule: FirstNodeRule): void {
     if (hasStarted(this.#state)) return
     this.#rules.set(service, rule)
+    this.#aloneAt.add(this.#state.startedAt + (rule.aloneMs ?? 0))
     this.changed()
   }
 
@@ -103,6 +109,8 @@ export class NodeKnowledge {
   }
 
   take(event: Event): void {
+    // The late tick follows. Until then, the time of the pause would count as a wait that has run out.
+    if (event.is === 'changed' && this.#mayBePause(this.#ports.ticker.lateMs)) return
     outsideRequests(() => {
       const [was, now] = [this.#state, this.#options.clock.now()]
       const { next, effects } = step(was, event, now, this.#ports.around)
@@ -123,10 +131,11 @@ export class NodeKnowledge {
   }
 
   #awaitDeadline(now: number): void {
-    const { life, startedAt } = this.#state
-    if (life !== 'open' || hasStarted(this.#state)) this.#rules.clear()
-    const ofRules = this.#rules.values().map(({ aloneMs = 0 }) => startedAt + aloneMs)
-    const times = [...deadlinesOf(this.#state, this.#ports.around), ...ofRules]
+    if (this.#state.life !== 'open' || hasStarted(this.#state)) {
+      this.#rules.clear()
+      this.#aloneAt.clear()
+    }
+    const times = [...deadlinesOf(this.#state, this.#ports.around), ...this.#aloneAt]
     const at = Math.min(...times.filter((time) => time > now))
     if (at === this.#next?.at) return
     this.#next?.timer.cancel()

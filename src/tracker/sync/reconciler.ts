@@ -90,7 +90,7 @@ export class Reconciler {
    */
   heads(): OfferedHead[] {
     const { holdings, directory } = this.#known
-    const { pause, firstSyncAt, newUntil = this.#now + MAX_WAIT_MS } = this.#self.knowledge()
+    const { pause, firstSyncAt, startedAt, newUntil = startedAt + MAX_WAIT_MS } = this.#self.knowledge()
     const heads: OfferedHead[] = [
       {
         owner: this.#selfId,

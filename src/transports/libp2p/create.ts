@@ -35,11 +35,13 @@ class DefaultTransport extends Libp2pTransport implements ReloadableTransport {
   readonly reload: ReloadableTransport['reload']
   readonly isOnAllInterfaces: boolean
   readonly listenHosts: readonly string[]
+  readonly hasRandomPort: boolean
 
   constructor(origin: OwnOrigin, options: ResolvedMesh, { listen }: ResolvedNode) {
     super(origin, options)
     this.isOnAllInterfaces = listen.some(({ host }) => kindOf(host) === 'unspecified')
     this.listenHosts = listen.map(({ host }) => host)
+    this.hasRandomPort = listen.every(({ port }) => port === 0)
     this.reload = (changes) => {
       origin.reload(changes)
       this.disconnectForbidden()

@@ -22,7 +22,9 @@ const NEXT = {
   counting: ['counting', 'informed'],
   informed: ['informed'],
 }
-const NEEDS = 'ready serving handler lookups caughtUp calls feeds presence status pubsub job'.split(' ')
+const NEEDS = 'ready serving handler lookups caughtUp calls feeds presence status offline pubsub job'.split(
+  ' ',
+)
 const DOWN_MS = 30_000
 
 const node = fc.constantFrom('a', 'b', 'c')
@@ -139,9 +141,10 @@ test('each pause is counted, and each wait has an end', () =>
     expect(now - (next.pause?.endedAt ?? now)).toBeLessThan(DOWN_MS)
     expect(now - (next.start.is === 'syncing' ? next.start.since : now)).toBeLessThan(30_000)
     expect(next.newUntil ?? now).toBeLessThanOrEqual(now + 5_000)
-    if (next.pause)
+    if (next.life !== 'open') expect(outcomeFor('calls', next)).toBe('timed-out')
+    else if (next.pause)
       expect([outcomeFor('caughtUp', next), outcomeFor('calls', next)]).toEqual([undefined, undefined])
-    if (now >= 5_000) expect(outcomeFor('presence', next)).toBeDefined()
+    if (now >= 5_000) for (const need of ['presence', 'status']) expect(outcomeFor(need, next)).toBeDefined()
   }))
 
 test('without an event, nothing changes before the next deadline, so no timer needs to poll', () =>

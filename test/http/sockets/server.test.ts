@@ -100,7 +100,7 @@ describe('a server', () => {
     [{ maxConnections: 0 }, 'The option maxConnections is 0: must be a whole number of at least 1'],
     [
       { prot: 1 } as HttpServerOptions,
-      'there is no option "prot". The options are allowAnyone, page, metrics, maxBodyBytes, requestsPerSecond, maxStreams, maxRegistrations, heartbeatMs, maxBufferBytes, maxStreamsPerAddress, maxRegistrationsPerAddress, token, readToken, adminToken, hosts, clock, host, port, maxConnections, maxConnectionsPerAddress',
+      'there is no option "prot". The options are token, readToken, adminToken, allowAnyone, page, metrics, hosts, maxBodyBytes, requestsPerSecond, maxStreams, maxStreamsPerAddress, maxRegistrations, maxRegistrationsPerAddress, heartbeatMs, maxBufferBytes, clock, host, port, maxConnections, maxConnectionsPerAddress',
     ],
     [{ maxBodyBytes: 0 }, 'The option maxBodyBytes is 0: must be a whole number of at least 1'],
   ])('rejects %o', async (options, message) => {

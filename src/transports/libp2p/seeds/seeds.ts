@@ -170,11 +170,12 @@ export class Seeds {
 
   /**
    * The seeds at which nothing listens, and which may be dialled again now. A function in `join` is never among them,
-   * because it may call an API with a quota. While another seed answers, it leaves out those that have been silent for long.
+   * because it may call an API with a quota. While another seed answers, or this node is one, it leaves out those that have been silent for long.
    */
   closed(): readonly Seed[] {
     const now = performance.now()
-    const isOtherOpen = this.#node.hasNeighbours() && this.all.some(({ isSilent }) => !isSilent)
+    const isOtherOpen =
+      this.#node.hasNeighbours() && this.all.some(({ isSilent, isOwn }) => !isSilent || isOwn === true)
     const lostSince = isOtherOpen ? now - RESTART_MS : -Infinity
     return this.all.filter(
       ({ address, closedAt = Infinity, lostAt, isOwn, places }) =>

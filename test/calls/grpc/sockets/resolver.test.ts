@@ -251,6 +251,21 @@ test('a call fails at once without an instance, unless it waits for one', async 
   expect(await call()).toMatchObject({ code: status.UNAVAILABLE })
 })
 
+test('calls that wait for the first sync pick again once, however many they are', async () => {
+  const address = `127.0.0.1:${await freePort()}`
+  const registry = await createRegistry({ cluster: CLUSTER, join: address, logger: false })
+  onTestFinished(() => registry.close())
+  const queued = vi.spyOn(experimental.QueuePicker.prototype, 'pick')
+  onTestFinished(() => queued.mockRestore())
+  const { call } = clientOf(registry, 'rollcall:///Echo')
+  const calls = Array.from({ length: 200 }, () => call(new Metadata({ waitForReady: true })))
+  const seed = await createRegistry({ cluster: CLUSTER, listen: address })
+  onTestFinished(() => seed.close())
+  await addServer(seed, 'late')
+  expect(new Set(await Promise.all(calls))).toEqual(new Set(['late']))
+  expect(queued.mock.calls.length).toBeLessThan(200 * 20)
+})
+
 test('the service config of the client applies, beside the policy', async () => {
   const registry = await openRegistry()
   await addServer(registry, 'old')

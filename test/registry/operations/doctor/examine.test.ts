@@ -1,3 +1,4 @@
+import { getEventListeners } from 'node:events'
 import { expect, test } from 'vitest'
 import type { ExamineOptions } from '../../../../src/index.ts'
 import { cluster, simulate, type SimNode } from '../../../../src/testing/index.ts'
@@ -38,6 +39,14 @@ test('calls share an examination, and a signal ends only its own wait', () =>
     controller.abort(new Error('no time'))
     await expect(aborted).rejects.toThrow('no time')
     expect(await a.net.settle(first)).toBe(await second)
+  }))
+
+test('a signal that never aborts keeps no listener', () =>
+  scenario(async ({ net, registry }) => {
+    const { signal } = new AbortController()
+    await net.settle(Promise.all([registry.examine({ signal }), registry.pubsubs(undefined, { signal })]))
+    await net.run(0)
+    expect(getEventListeners(signal, 'abort')).toEqual([])
   }))
 
 test('calls without a pause stay below the limits of other nodes', () =>
