@@ -26,8 +26,8 @@ export interface PubSubOptions {
 
 const OPTIONS = {
   name: [(name: string) => labelFault(name, 64), 'default'],
-  publishOnly: [FLAG, false as boolean],
-  subscribedOnly: [FLAG, false as boolean],
+  publishOnly: [FLAG, false],
+  subscribedOnly: [FLAG, false],
   maxQueueBytes: [whole(1), 32 * 1024 * 1024],
 } as const satisfies OptionTable<PubSubOptions>
 

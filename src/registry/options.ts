@@ -175,7 +175,7 @@ export function splitReloadOptions(changes: ReloadOptions): {
 } {
   checkOptions(changes, ['secret', 'allow', 'authorize', 'administrators'])
   const { authorize, administrators, ...access } = changes
-  readTable(OPTIONS, { authorize } as RegistryBehaviour, optionError)
+  readTable(OPTIONS, { authorize }, optionError)
   const listed = administrators === undefined ? undefined : readAdministrators(administrators)
   return { authorize, administrators: listed, access }
 }

@@ -24,5 +24,8 @@ test('the generated code matches the proto file', async () => {
   })
   const generated = await filesIn(join(directory, GENERATED))
   expect(Object.keys(generated)).toEqual(['rollcall.ts'])
-  expect(await filesIn(join(ROOT, GENERATED))).toEqual({ ...generated, 'schemas.ts': expect.any(String) })
+  expect(await filesIn(join(ROOT, GENERATED))).toEqual({
+    ...generated,
+    'schemas.ts': expect.any(String) as unknown,
+  })
 })

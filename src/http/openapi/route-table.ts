@@ -22,7 +22,7 @@ export interface RouteSpec extends Guard {
   readonly responses: Readonly<Record<string, Response>>
 }
 
-export const response = (description: string, schema: Schema, ...types: readonly string[]): Response => ({
+const response = (description: string, schema: Schema, ...types: readonly string[]): Response => ({
   description,
   content: Object.fromEntries(
     (types.length > 0 ? types : ['application/json']).map((type) => [type, { schema }]),

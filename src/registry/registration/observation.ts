@@ -148,7 +148,7 @@ function describe({ requests, failures, open, lastFailedPath }: RequestCounts): 
 }
 
 /** Throws `ROLLCALL_INVALID_ARGUMENT`. */
-export function readObservation(options: WhenReadyOptions): { observeMs: number; maxErrorRate: number } {
+function readObservation(options: WhenReadyOptions): { observeMs: number; maxErrorRate: number } {
   const values = readAll(WHEN_READY_OPTIONS, options)
   if (options.observeMs === undefined && (options.maxErrorRate ?? options.probePaths) !== undefined)
     throw refuseArgument('observeMs', undefined, 'must be given together with maxErrorRate or probePaths')

@@ -5,11 +5,15 @@ import { printLookup, printNodes, printServices, printSnapshot } from '../../../
 import type { Registry } from '../../../src/registry/registry.ts'
 import type { Instance } from '../../../src/registry/api/types.ts'
 
-const [viewServices, viewLookup, viewNodes] = [printServices, printLookup, printNodes].map(
-  (print) =>
-    (value, ...more) =>
-      withPrinter(value, () => print(value, ...more)),
-)
+const shownBy =
+  <Value extends object, More extends unknown[]>(print: (value: Value, ...more: More) => string) =>
+  (value: Value, ...more: More): Value =>
+    withPrinter(value, () => print(value, ...more))
+const [viewServices, viewLookup, viewNodes] = [
+  shownBy(printServices),
+  shownBy(printLookup),
+  shownBy(printNodes),
+]
 
 const instance = (fields: Partial<Instance>): Instance =>
   ({

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { outcomeFor } from '../../../src/core/knowledge/needs.ts'
+import { outcomeFor, type Need } from '../../../src/core/knowledge/needs.ts'
+import type { Effect, Event, Knowledge, Seed, Surroundings } from '../../../src/core/knowledge/state.ts'
 import { deadlinesOf, firstKnowledge, step } from '../../../src/core/knowledge/step.ts'
 import { effort } from '../../support/effort.ts'
 
@@ -74,31 +75,46 @@ const story = fc.array(fc.record({ change, event, ms: fc.constantFrom(0, 0, 100,
   size: 'max',
 })
 
-function surroundings(world, countsSeeds) {
+function surroundings(world: Record<string, unknown>, countsSeeds: boolean): Surroundings {
+  const listOf = (name: string) => (world[name] ?? []) as unknown[]
   return {
     limits: { broadcastPeriodMs: 1_500, downPeriodMs: DOWN_MS },
     countsSeeds,
     ...Object.fromEntries(FLAGS.map((name) => [name, () => world[name] ?? false])),
-    ...Object.fromEntries(SETS.map((name) => [name, (id) => (world[name] ?? []).includes(id)])),
-    ...Object.fromEntries(['members', 'seeds', 'neighbours'].map((name) => [name, () => world[name] ?? []])),
-  }
+    ...Object.fromEntries(SETS.map((name) => [name, (id: string) => listOf(name).includes(id)])),
+    ...Object.fromEntries(['members', 'seeds', 'neighbours'].map((name) => [name, () => listOf(name)])),
+  } as Surroundings
 }
 
-const answersOf = (known) => NEEDS.map((need) => outcomeFor(need, known))
+const answersOf = (known: Knowledge) => NEEDS.map((need) => outcomeFor(need as Need, known))
+const howOf = ({ start }: Knowledge) => ('how' in start ? start.how : undefined)
 
-async function play(check) {
+interface Played {
+  was: Knowledge
+  next: Knowledge
+  effects: readonly Effect[]
+  event: { is: string; lateMs?: number }
+  around: Surroundings
+  now: number
+}
+
+async function play(check: (played: Played) => void) {
   const reached = new Set()
-  const run = (steps, seeds, countsSeeds) => {
-    const world = { seeds, isDialling: seeds.some(({ isOwn }) => !isOwn) }
+  const run = (
+    steps: { change: object; event: { is: string; tookMs?: number }; ms: number }[],
+    seeds: Partial<Seed>[],
+    countsSeeds: boolean,
+  ) => {
+    const world = { seeds, isDialling: seeds.some(({ isOwn }) => isOwn === false) }
     const around = surroundings(world, countsSeeds)
     let [was, now] = [firstKnowledge(0), 0]
     for (const each of steps) {
       Object.assign(world, each.change)
       now += each.ms
       const taken = { ...each.event, startedAt: now - (each.event.tookMs ?? 0) }
-      const { next, effects } = step(Object.freeze(was), taken, now, around)
+      const { next, effects } = step(Object.freeze(was), taken as Event, now, around)
       check({ was, next, effects, event: taken, around, now })
-      reached.add(`${next.start.is} ${next.start.how ?? ''}`.trim())
+      reached.add(`${next.start.is} ${howOf(next) ?? ''}`.trim())
       was = next
     }
   }
@@ -113,8 +129,8 @@ test('a start only moves forward, and reaches every state', async () => {
     expect(NEXT[was.start.is]).toContain(next.start.is)
     const begins = next.start.is === 'counting' && was.start.is !== 'counting'
     expect(effects.filter((effect) => effect.do === 'countSeeds')).toHaveLength(Number(begins))
-    if (effects.some((effect) => effect.do === 'warn')) expect(next.start.how).toBe('timed-out')
-    if (was.start.how === 'timed-out') expect(next.start.how).toBe('timed-out')
+    if (effects.some((effect) => effect.do === 'warn')) expect(howOf(next)).toBe('timed-out')
+    if (howOf(was) === 'timed-out') expect(howOf(next)).toBe('timed-out')
     if (was.firstSyncAt !== undefined) expect(next.firstSyncAt).toBe(was.firstSyncAt)
     if (was.life === 'stopped') expect([next, effects]).toEqual([was, []])
   })
@@ -144,7 +160,8 @@ test('each pause is counted, and each wait has an end', () =>
     if (next.life !== 'open') expect(outcomeFor('calls', next)).toBe('timed-out')
     else if (next.pause)
       expect([outcomeFor('caughtUp', next), outcomeFor('calls', next)]).toEqual([undefined, undefined])
-    if (now >= 5_000) for (const need of ['presence', 'status']) expect(outcomeFor(need, next)).toBeDefined()
+    if (now >= 5_000)
+      for (const need of ['presence', 'status'] as const) expect(outcomeFor(need, next)).toBeDefined()
   }))
 
 test('without an event, nothing changes before the next deadline, so no timer needs to poll', () =>

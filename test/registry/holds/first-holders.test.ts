@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { cluster, simulate } from '../../../src/testing/index.ts'
+import type { Hold, Logger, RegistrationHandle } from '../../../src/index.ts'
+import { cluster, simulate, type SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
 import { keptLog } from '../../support/kept-log.ts'
 
 const DOCS = { name: 'Docs', version: '1.0.0' }
@@ -7,7 +8,7 @@ const DOCS = { name: 'Docs', version: '1.0.0' }
 const RARE_BEATS = { broadcastPeriodMs: 20_000, downPeriodMs: 200_000 }
 
 /** Four nodes in a chain. Only gossip connects its ends. */
-async function chain(net, logger, options = {}) {
+async function chain(net: SimulatedNetwork, logger: Logger | false, options = {}) {
   const nodes = await cluster(4, { net, logger, ...options })
   const [a, p, q, b] = nodes
   net.limitLinks([
@@ -16,8 +17,8 @@ async function chain(net, logger, options = {}) {
     [q, b],
   ])
   await net.run(120_000)
-  const holds = []
-  const ask = ({ registry }, key = 'key') => {
+  const holds: Hold[] = []
+  const ask = ({ registry }: SimNode, key = 'key') => {
     const registration = registry.register(DOCS)
     void registry.hold(DOCS, key, { wait: true }).then((hold) => {
       if (hold === undefined) return
@@ -29,7 +30,7 @@ async function chain(net, logger, options = {}) {
   return { nodes, ask, open: () => holds.filter(({ signal }) => !signal.aborted).length }
 }
 
-const beatsOf = ({ tracker }) => tracker.diagnostics().self.beat
+const beatsOf = ({ tracker }: SimNode) => tracker.diagnostics().self.beat
 
 test.each([300, 600, 1_200].flatMap((delayMs) => [0, 400].map((apartMs) => ({ delayMs, apartMs }))))(
   'the first two instances of a service never both hold a key, however slow the gossip: %o',
@@ -78,7 +79,7 @@ test('the nodes are asked once: not for a new weight, and not for an instance th
   simulate({ seed: 1 }, async (net) => {
     const { nodes, ask } = await chain(net, false)
     const [a, p, , b] = nodes
-    const answers = async (work) => {
+    const answers = async (work: () => unknown) => {
       const before = beatsOf(p)
       work()
       await net.run(1_500)
@@ -87,7 +88,7 @@ test('the nodes are asked once: not for a new weight, and not for an instance th
       return count
     }
     const usual = await answers(() => undefined)
-    let registration
+    let registration: RegistrationHandle
     expect(await answers(() => (registration = ask(a)))).toBeGreaterThan(usual)
     expect(await answers(() => registration.update({ weight: 2 }))).toBe(usual)
     expect(await answers(() => ask(b, 'other'))).toBe(usual)

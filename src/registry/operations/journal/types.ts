@@ -1,36 +1,34 @@
 import type { NodeId } from '../../../core/frame.ts'
 import type { Explanation, LookupOptions } from '../../api/lookups.ts'
 
-/** All kinds of records. Most have the name of the event that reports the same. */
-export const JOURNAL_KINDS = [
-  'service_up',
-  'service_changed',
-  'service_down',
-  'service_rejected',
-  'probe_failed',
-  'outlier',
-  'outlier_ended',
-  'node_up',
-  'node_down',
-  'node_dead',
-  'node_purged',
-  'node_suspected',
-  'node_flapping',
-  'node_recovered',
-  'lever_pulled',
-  'lever_ended',
-  'degraded',
-  'restored',
-  'messages_dropped',
-  'messages_lost',
-] as const
-
 /**
- * What a record is about. `outlier`: this process began to avoid an instance, because calls to it failed. `probe_failed`: a
+ * What a record is about. Most kinds have the name of the event that reports the same.
+ *
+ * `outlier`: this process began to avoid an instance, because calls to it failed. `probe_failed`: a
  * probe of this process has failed `fall` times in a row while its instance was starting. `messages_dropped`: this node
  * gave up messages that it had published. `messages_lost`: messages of another member missed this node.
  */
-export type JournalKind = (typeof JOURNAL_KINDS)[number]
+export type JournalKind =
+  | 'service_up'
+  | 'service_changed'
+  | 'service_down'
+  | 'service_rejected'
+  | 'probe_failed'
+  | 'outlier'
+  | 'outlier_ended'
+  | 'node_up'
+  | 'node_down'
+  | 'node_dead'
+  | 'node_purged'
+  | 'node_suspected'
+  | 'node_flapping'
+  | 'node_recovered'
+  | 'lever_pulled'
+  | 'lever_ended'
+  | 'degraded'
+  | 'restored'
+  | 'messages_dropped'
+  | 'messages_lost'
 
 /** One thing that this node saw or decided. Frozen. A field that does not apply is left out. */
 export interface JournalRecord {

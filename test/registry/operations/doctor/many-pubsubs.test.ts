@@ -42,8 +42,8 @@ test('among 200 busy members of 32 pubsubs, one that is behind has exact figures
       ? { waiting: 7, waitingBytes: 70, behindMs: 5_001 }
       : { waiting: 1, behindMs: 900, dropped: at === 160 ? 2 : 0 },
   )
-  expect(view.pubsubs!.links.length + view.pubsubs!.omittedLinks).toBe(6_400)
-  expect(view.pubsubs!.links[32]?.dropped).toBe(2)
+  expect(view.pubsubs.links.length + view.pubsubs.omittedLinks).toBe(6_400)
+  expect(view.pubsubs.links[32]?.dropped).toBe(2)
   expect(view.nodes.length).toBeGreaterThan(20)
   const answer = answerOf(() => view)
   expect(answer.map(({ name }) => name)).toEqual(NAMES)
@@ -64,14 +64,14 @@ test('links without figures come last, and leaving them out makes no sum wrong',
   const view = viewWith((at) =>
     at === 199 ? { waiting: 1, behindMs: 5_000 } : at === 198 ? { way: 'stream' } : {},
   )
-  expect(view.pubsubs!.links[32]?.way).toBe('stream')
+  expect(view.pubsubs.links[32]?.way).toBe('stream')
   const [first] = answerOf(() => view)
   expect(first?.complete).toBe(true)
   expect(first?.members[199]).toMatchObject({ waiting: 200, behind: false, sockets: 199, streams: 1 })
 })
 
 test('with long broadcast periods, a member may take three of them to confirm', () => {
-  const { links } = viewWith((at) => ({ waiting: 1, behindMs: at === 9 ? 15_001 : 15_000 }), 5_000).pubsubs!
+  const { links } = viewWith((at) => ({ waiting: 1, behindMs: at === 9 ? 15_001 : 15_000 }), 5_000).pubsubs
   expect(links.filter(({ behind }) => behind).map(({ node }) => node)).toEqual(Array(32).fill(IDS[9]))
 })
 
@@ -106,13 +106,11 @@ test('the doctor names the longest wait first', () => {
 })
 
 test('of the links that are not behind, those with the longest wait are kept', () => {
-  const { links } = viewWith((at) => ({ waiting: 1, behindMs: at })).pubsubs!
+  const { links } = viewWith((at) => ({ waiting: 1, behindMs: at })).pubsubs
   expect([links[0]?.behindMs, links[32]?.behindMs]).toEqual([199, 198])
 })
 
 test('the sums are complete if no link was left out, even if all have figures', () => {
   const view = viewWith(() => ({ waiting: 1 }))
-  expect(answerOf(() => ({ ...view, pubsubs: { ...view.pubsubs!, omittedLinks: 0 } }))[0]?.complete).toBe(
-    true,
-  )
+  expect(answerOf(() => ({ ...view, pubsubs: { ...view.pubsubs, omittedLinks: 0 } }))[0]?.complete).toBe(true)
 })

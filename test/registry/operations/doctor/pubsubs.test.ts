@@ -187,7 +187,7 @@ test('each loss of a node ends by itself, and the largest comes first', () =>
     }
     const countsAfter = async (ms: number): Promise<unknown> => {
       await c.net.run(ms)
-      return (await examine(a.node)).views[0]?.pubsubs?.losses.map(({ count, forMs }) => [count, forMs])
+      return (await examine(a.node)).views[0]?.pubsubs.losses.map(({ count, forMs }) => [count, forMs])
     }
     expect(await countsAfter(0)).toEqual([
       [3, 0],
