@@ -1,7 +1,14 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { outcomeFor, type Need } from '../../../src/core/knowledge/needs.ts'
-import type { Effect, Event, Knowledge, Seed, Surroundings } from '../../../src/core/knowledge/state.ts'
+import { awaitsFirstSync, outcomeFor, type Need } from '../../../src/core/knowledge/needs.ts'
+import type {
+  Effect,
+  Event,
+  Knowledge,
+  Seed,
+  Surroundings,
+  Synced,
+} from '../../../src/core/knowledge/state.ts'
 import { deadlinesOf, firstKnowledge, step } from '../../../src/core/knowledge/step.ts'
 import { effort } from '../../support/effort.ts'
 
@@ -93,7 +100,7 @@ interface Played {
   was: Knowledge
   next: Knowledge
   effects: readonly Effect[]
-  event: { is: string; lateMs?: number }
+  event: { is: string; lateMs?: number; says?: Synced['says'] }
   around: Surroundings
   now: number
 }
@@ -173,4 +180,31 @@ test('without an event, nothing changes before the next deadline, so no timer ne
       answersOf(next),
       [],
     ])
+  }))
+
+test('a stop, the acceptance of the seeds and the first whole sync each show at once', () =>
+  play(({ was, next, event: { is, says }, around, now }) => {
+    if (was.life === 'stopped') return
+    expect(next.life).toBe(is === 'stopped' || is === 'closing' ? is : was.life)
+    if (is === 'stopped') return void expect(deadlinesOf(next, around)).toEqual([])
+    if (was.start.is === 'counting') expect(next.start.is).toBe(is === 'accepted' ? 'informed' : 'counting')
+    const isWhole = is === 'synced' && !around.isFetching()
+    expect(next.firstSyncAt).toBe(was.firstSyncAt ?? (isWhole ? now : undefined))
+    expect(next.hasInformedPeer).toBe(
+      was.hasInformedPeer || (was.firstSyncAt === undefined && says?.hasJoined === true),
+    )
+    const offered = now + Math.min(says?.newForMs ?? 0, 5_000)
+    if (isWhole && was.newUntil === undefined) expect(next.newUntil).toBe(offered)
+    if (was.newUntil !== undefined)
+      expect(next.newUntil).toBe(
+        Math.min(was.newUntil, isWhole && says?.hasJoined === true ? offered : Infinity),
+      )
+  }))
+
+test('the replica counts as whole from the end of the last gap', () =>
+  play(({ was, next, around, now }) => {
+    if (next.life === 'stopped') return
+    const mustJoin = awaitsFirstSync(next) && (next.hasSeeds || was.wholeSince === undefined)
+    const hasGap = around.isCutOff() || around.isFull() || mustJoin
+    expect(next.wholeSince).toBe(hasGap ? undefined : (was.wholeSince ?? now))
   }))

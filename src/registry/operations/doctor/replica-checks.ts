@@ -89,9 +89,13 @@ interface Count {
   readonly before: ViewedService | undefined
 }
 
-/** The views whose services are current, and their rows by service. Other findings explain a frozen or isolated view. */
+/** The views whose services are current, and their rows by service. Other findings explain a frozen or isolated view. A tracker has none. */
 function countsOf(earlier: Look, later: Look) {
-  const views = lasting(earlier, later, ({ frozen, isolated }) => !frozen && !isolated)
+  const views = lasting(
+    earlier,
+    later,
+    ({ frozen, isolated, administrators }) => !frozen && !isolated && administrators !== null,
+  )
   const before = new Map(
     views.map(({ id }) => [id, new Map(earlier.viewOf(id)?.services.map((row) => [row.name, row]))]),
   )

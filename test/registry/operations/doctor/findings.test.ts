@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { createRegistry, Monitor, type FindingCode } from '../../../../src/index.ts'
+import { createRegistry, createTracker, Monitor, type FindingCode } from '../../../../src/index.ts'
 import { cluster, simulate, type ClusterOptions, type SimNode } from '../../../../src/testing/index.ts'
 import { examine, expectOnly, summariesOf } from './examined.ts'
 import { internalsOf } from '../../../../src/tracker/internals.ts'
@@ -61,6 +61,18 @@ test('zones-disagree is critical if a node lacks the whole service', () =>
     b.registry.register({ name: 'Mail', version: '1.0.0' })
     await a.net.run(3_000)
     expect(await only(a, 'zones-disagree')).toMatchObject({ severity: 'critical', nodes: [c.id] })
+  }))
+
+test('a process with only a tracker does not disagree about services', () =>
+  scenario(async ([a]) => {
+    const { net } = a
+    const clock = net.clock.node()
+    const transport = net.transport({ clock, id: 'tracker', join: [a.address] })
+    const tracker = await createTracker({ transport, clock, random: net.random.fork('tracker') })
+    await net.run(5_000)
+    const examination = await examine(a)
+    expect([examination.views.length, summariesOf(examination)]).toEqual([5, []])
+    await net.settle(tracker.close())
   }))
 
 test('one-way-link: the packets from one node to another are lost', () =>
