@@ -34,6 +34,8 @@ export class Majority {
   #largerUntil = -Infinity
   #timer: Timer | undefined
   #isDue = false
+  /** The last review found no node in doubt or down. Nodes that come up or say goodbye cannot change that, so they need no review. */
+  #isCalm = false
 
   constructor(parts: MajorityParts) {
     this.#parts = parts
@@ -102,11 +104,18 @@ export class Majority {
   #listen(method: 'on' | 'off'): void {
     const { tracker } = this.#parts
     tracker[method]('diff', this.#onDiff)[method]('node_up', this.#onUp)[method]('node_purged', this.#onPurge)
-    for (const event of VERDICTS) tracker[method](event, this.#changed)
+    for (const event of VERDICTS) tracker[method](event, this.#onVerdict)
   }
 
   readonly #onDiff = (diff: Diff): void => {
-    if (this.#electorate.receive(diff)) this.#changed()
+    if (!this.#electorate.receive(diff)) return
+    this.#isCalm &&= diff.reason === 'left'
+    this.#changed()
+  }
+
+  readonly #onVerdict = (): void => {
+    this.#isCalm = false
+    this.#changed()
   }
 
   readonly #onUp = ({ node }: { readonly node: NodeInfo }): void => {
@@ -130,7 +139,9 @@ export class Majority {
     const { tracker, clock, afterEvents } = this.#parts
     const review = (): void => {
       if (tracker.closed) return
-      this.#reviewIn(this.#electorate.review())
+      const nextMs = this.#isCalm ? Infinity : this.#electorate.review()
+      this.#isCalm = nextMs === Infinity
+      this.#reviewIn(nextMs)
       this.onChange()
     }
     this.#isDue = ms === 0

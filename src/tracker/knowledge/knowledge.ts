@@ -95,10 +95,11 @@ export class NodeKnowledge {
   /** The surroundings may have changed. It is called for each message, so it costs little in normal operation. */
   readonly changed = (): void => {
     this.#preview = undefined
-    const [state, { isCutOff, isFull }] = [this.#state, this.#ports.around]
+    if (this.#isOutdated) return
+    const state = this.#state
+    const { isCutOff, isFull } = this.#ports.around
     const isCalm = hasStarted(state) && state.pause === undefined && state.isCutOff === isCutOff()
-    if (this.#isOutdated || (isCalm && (state.wholeSince === undefined) === (state.isCutOff || isFull())))
-      return
+    if (isCalm && (state.wholeSince === undefined) === (state.isCutOff || isFull())) return
     this.#isOutdated = true
     queueMicrotask(() => this.#isOutdated && this.take({ is: 'changed' }))
   }

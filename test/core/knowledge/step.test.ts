@@ -186,7 +186,8 @@ test('a stop, the acceptance of the seeds and the first whole sync each show at 
   play(({ was, next, event: { is, says }, around, now }) => {
     if (was.life === 'stopped') return
     expect(next.life).toBe(is === 'stopped' || is === 'closing' ? is : was.life)
-    if (is === 'stopped') return void expect(deadlinesOf(next, around)).toEqual([])
+    expect(deadlinesOf(next, around).length === 0).toBe(is === 'stopped')
+    if (is === 'stopped') return
     if (was.start.is === 'counting') expect(next.start.is).toBe(is === 'accepted' ? 'informed' : 'counting')
     const isWhole = is === 'synced' && !around.isFetching()
     expect(next.firstSyncAt).toBe(was.firstSyncAt ?? (isWhole ? now : undefined))
