@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { wait, print } from '../processes/cluster.ts'
 import { startStopwatch } from '../support/stopwatch.ts'
-import { maxDownTimeMs } from '../processes/down-time.ts'
+import { runTimeMs } from '../processes/run-time.ts'
 import { DOWN_MS, HEALED_MS, PERIOD_MS, SLACK_MS, type Host } from './host.ts'
 import { useHosts } from './hosts.ts'
 import { expectNobodyDown, expectOffered, expectSame, expectConnected, write } from './expectations.ts'
@@ -101,7 +101,7 @@ describeFaults('deaths', () => {
       const down = await other.waitFor('service_down', e)
       expect(down.reason).toBe('silent')
       expect(down.at - at).toBeGreaterThan(DOWN_MS / 2)
-      expect(down.at - at).toBeLessThan((await maxDownTimeMs(other.child, DOWN_MS, PERIOD_MS)) + SLACK_MS)
+      expect(await runTimeMs(other.child, at, down)).toBeLessThan(DOWN_MS + PERIOD_MS + SLACK_MS)
     }
     await expectSame(others)
     // The dead node must stay down after the heal.

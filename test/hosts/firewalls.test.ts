@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, onTestFinished, test } from 'vitest'
 import { wait } from '../processes/cluster.ts'
-import { maxDownTimeMs } from '../processes/down-time.ts'
+import { runTimeMs } from '../processes/run-time.ts'
 import { expectConnected, expectDisconnected, expectNobodyDown, expectSame } from './expectations.ts'
 import { DIAL_MS, DOWN_MS, HANG_UP_AFTER, PERIOD_MS, PROBE_MS, SLACK_MS, type Host } from './host.ts'
 import { useHosts } from './hosts.ts'
@@ -103,6 +103,6 @@ describeFaults('firewalls that reject', () => {
     const down = await a.waitFor('node_down', c)
     expect(down.reason).toBe('silent')
     expect(down.at - at).toBeGreaterThan(DOWN_MS)
-    expect(down.at - at).toBeLessThan((await maxDownTimeMs(a.child, 2 * DOWN_MS, PERIOD_MS)) + SLACK_MS)
+    expect(await runTimeMs(a.child, at, down)).toBeLessThan(2 * DOWN_MS + PERIOD_MS + SLACK_MS)
   })
 })

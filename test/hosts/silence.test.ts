@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { monotonicNow } from '../processes/child-protocol.ts'
 import { wait } from '../processes/cluster.ts'
-import { maxDownTimeMs } from '../processes/down-time.ts'
+import { runTimeMs } from '../processes/run-time.ts'
 import { expectSame } from './expectations.ts'
 import { SLACK_MS } from './host.ts'
 import { useHosts } from './hosts.ts'
@@ -38,10 +38,10 @@ describeFaults('silence in a cluster with rare heartbeats', () => {
       const silent = lost.includes(observer) ? others : lost
       for (const host of silent) {
         const down = await observer.waitFor('node_down', host)
-        const latestMs = (await maxDownTimeMs(observer.child, DOWN_MS, PERIOD_MS)) + SLACK_MS
+        const tookMs = await runTimeMs(observer.child, at, down)
         expect(down.reason).toBe('silent')
         expect(down.at - at).toBeGreaterThan(DOWN_MS / 2)
-        expect(down.at - at, `${host.name} on ${observer.name}`).toBeLessThan(latestMs)
+        expect(tookMs, `${host.name} on ${observer.name}`).toBeLessThan(DOWN_MS + PERIOD_MS + SLACK_MS)
       }
     }
     for (const observer of others)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { wait } from '../processes/cluster.ts'
-import { maxDownTimeMs } from '../processes/down-time.ts'
+import { runTimeMs } from '../processes/run-time.ts'
 import { DOWN_MS, HEALED_MS, PERIOD_MS, PROBE_MS, RELAYED_MS, SLACK_MS } from './host.ts'
 import { useHosts } from './hosts.ts'
 import { expectNobodyDown, expectSame, expectWritten, expectConnected, write } from './expectations.ts'
@@ -61,7 +61,7 @@ describeFaults('time', () => {
       const down = await other.waitFor('service_down', a)
       expect(down.reason).toBe('silent')
       expect(down.at - at).toBeGreaterThan(DOWN_MS - PROBE_MS - PERIOD_MS)
-      expect(down.at - at).toBeLessThan((await maxDownTimeMs(other.child, DOWN_MS, PERIOD_MS)) + SLACK_MS)
+      expect(await runTimeMs(other.child, at, down)).toBeLessThan(DOWN_MS + PERIOD_MS + SLACK_MS)
     }
     await wait(2 * DOWN_MS)
     expect(await Promise.all(others.map(({ child }) => child.ask('providersOf', a.name)))).toEqual([

@@ -4,6 +4,7 @@ import type { RegistrationHandle, Registry, ServicePatch, ServiceSpec, Transport
 import type { Load } from '../../src/base/time/load.ts'
 import { takeLongestBlockMs } from './longest-block.ts'
 import { openNode, type Setup } from './node.ts'
+import { pausedMsBetween } from './pauses.ts'
 import { monotonicNow, serve, standAlone, reportEvent, waitedForCpuMs } from './child-protocol.ts'
 
 // A registry in a process of its own, for tests that stop, kill and restart it.
@@ -211,8 +212,7 @@ const commands = {
 
   closed: () => opened().closed,
 
-  /** The largest delay of the last 64 ticks, ms. */
-  worstTickMs: (): number => opened().diagnostics().lateTicks.worstMs,
+  pausedMsBetween,
 
   /** Closes the registry twice. The process must then end by itself. The last line that it prints contains the time. */
   async close() {

@@ -16,7 +16,7 @@ import {
   useProcesses,
   type Member,
 } from './cluster.ts'
-import { maxDownTimeMs } from './down-time.ts'
+import { runTimeMs } from './run-time.ts'
 import type { Setup } from './node.ts'
 
 useProcesses()
@@ -60,7 +60,7 @@ test('two nodes that never connect see each other through a third', async () => 
   const at = await c.child.kill()
   const down = await a.child.waitFor('service_down', ({ name }) => name === 'of-c')
   print(`time until a killed node is down behind the middle one (${down.reason ?? ''})`, [down.at - at])
-  expect(down.at - at).toBeLessThan((await maxDownTimeMs(a.child, DOWN_MS, PERIOD_MS)) + SLACK_MS)
+  expect(await runTimeMs(a.child, at, down)).toBeLessThan(DOWN_MS + PERIOD_MS + SLACK_MS)
 })
 
 test('a node that advertises a wrong address goes down at most once', async () => {

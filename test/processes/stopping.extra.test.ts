@@ -13,7 +13,7 @@ import {
   useProcesses,
 } from './cluster.ts'
 import { monotonicNow } from './child-protocol.ts'
-import { maxDownTimeMs } from './down-time.ts'
+import { runTimeMs } from './run-time.ts'
 import { until } from './fleet.ts'
 
 useProcesses()
@@ -36,7 +36,7 @@ test('stopped processes go down in time and come up again, and see no other node
       const down = await child.waitFor('service_down', ({ node }) => node === id)
       expect(down.reason).toBe('silent')
       const downMs = down.at - stoppedAt[index]!
-      expect(downMs).toBeLessThan((await maxDownTimeMs(child, DOWN_MS, PERIOD_MS)) + SLACK_MS)
+      expect(await runTimeMs(child, stoppedAt[index]!, down)).toBeLessThan(DOWN_MS + PERIOD_MS + SLACK_MS)
       downs.push(downMs)
     }
     await allSee(observers, name, [])
