@@ -37,6 +37,8 @@ export class StreamWriter {
   /** The records that were taken from the queue and are not yet sent. `#first` is the number of the first record of their run. */
   #rest: Buffer[] = []
   #first = 0
+  /** The number after the last message that was taken. `next` of the queue is higher if the queue has dropped messages since. */
+  #takenEnd = 0
   /** The receipts that were asked for confirm the messages below this number. */
   #askedEnd = 0
   /** The version of the last interest, until it is answered. One answer covers all interests that came while the channel was full. */
@@ -52,6 +54,8 @@ export class StreamWriter {
       () => new Promise<number>((answer) => this.#answers.push(answer)),
       WINDOW,
     )
+    // The answer to the hello may wait behind the messages of the peer. The window would then be too large for the link.
+    if (channel.roundTripMs !== undefined) this.#window.measured(channel.roundTripMs)
     this.#ask()
     this.#send([encodePubSubMessage({ $case: 'hello', value: hello })])
   }
@@ -68,8 +72,8 @@ export class StreamWriter {
 
   /** Whether another channel could take over without a delay: all that was sent has arrived, or is little enough to be sent again. */
   get isReplaceable(): boolean {
-    const { recordBytes, isOverflowing, next } = this.#queue
-    const isIdle = !this.isAsking && this.#askedEnd >= next
+    const { recordBytes, isOverflowing } = this.#queue
+    const isIdle = !this.isAsking && this.#askedEnd >= this.#takenEnd
     return this.#rest.length === 0 && (isIdle || (recordBytes <= WINDOW.leastBytes && !isOverflowing))
   }
 
@@ -117,7 +121,7 @@ export class StreamWriter {
     const bytes = data.reduce((sum, { length }) => sum + length, 0)
     this.#rest = more ? [only.subarray(pieceBytes)] : []
     this.#window.wrote(bytes)
-    const wanted = asks || this.isPausing ? queue.next : queue.awaited
+    const wanted = this.isPausing ? this.#takenEnd : asks ? queue.next : queue.awaited
     const isAwaited = !more && this.#askedEnd < wanted && wanted <= queue.next
     const ask =
       isAwaited || followsHole || this.#window.unaskedBytes >= Math.min(halfWindow, MAX_UNASKED_BYTES)
@@ -150,6 +154,7 @@ export class StreamWriter {
       if (isHole(batch) || (parts.length > 0 && bytes > pieceBytes)) break
       parts.push(batch.records)
     }
+    this.#takenEnd = queue.next
     return this.#first > next
   }
 

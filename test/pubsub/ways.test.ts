@@ -3,10 +3,10 @@ import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/inde
 import { linksOf, listen, numbers, publishAll, slowDown, TOPIC, type Listening } from './members.ts'
 import { giveSockets, silence } from './simulated-sockets.ts'
 
-async function pair(net: SimulatedNetwork, isRefused = false) {
+async function pair(net: SimulatedNetwork, isRefused = false, options = {}) {
   const nodes = await cluster(2, { net })
   const sockets = Object.assign(giveSockets(nodes[0]!), { isRefused })
-  const [a, b] = nodes.map((node) => listen(node)) as [Listening, Listening]
+  const [a, b] = nodes.map((node) => listen(node, options)) as [Listening, Listening]
   await net.settle(Promise.all([a.pubsub.whenReady(), b.pubsub.whenReady()]))
   await net.run(100)
   return { a, b, sockets, way: () => linksOf(a).find(({ node }) => node === b.node.id)?.way }
@@ -108,4 +108,46 @@ it('no message of an even flow waits for the change to a socket, also on a long 
     await net.settle(a.pubsub.flush())
     expect([way(), delays.length]).toEqual(['socket', 200])
     expect(Math.max(...delays)).toBeLessThan(101)
+  }))
+
+it.for([3_000, 50_000])(
+  'a queue that keeps overflowing with messages of %i bytes does not hold up the change to a socket',
+  (bytes) =>
+    simulate({ seed: 1 }, async (net) => {
+      const { a, b, sockets, way } = await pair(net, true, { maxQueueBytes: 100_000 })
+      net.setFaults(a.node, b.node, { delayMs: [20, 20], bytesPerSecond: 100_000 })
+      sockets.isRefused = false
+      const publishFor = async (ms: number): Promise<number> => {
+        const before = b.messages.length
+        for (let at = 0; at < ms; at += 5) {
+          a.pubsub.publish(TOPIC, new Uint8Array(bytes))
+          await net.run(5)
+        }
+        return (b.messages.length - before) * bytes
+      }
+      await publishFor(4_000)
+      expect([way(), sockets.opened.length]).toEqual(['socket', 1])
+      expect(await publishFor(4_000)).toBeGreaterThanOrEqual(350_000)
+    }),
+)
+
+it('a close sends its end again if the socket loses it, so the member reports no gap', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { a, b, sockets } = await pair(net)
+    publishAll(a, [1])
+    await net.settle(a.pubsub.flush())
+    silence(sockets.opened[0]!)
+    await net.settle(a.pubsub.close())
+    await net.run(20_000)
+    expect(b.seen).toEqual([1])
+  }))
+
+it('an idle pair sends nothing', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { a } = await pair(net)
+    publishAll(a, [1])
+    await net.run(10_000)
+    const { bytes } = net.traffic.pubsub
+    await net.run(60_000)
+    expect(net.traffic.pubsub.bytes).toBe(bytes)
   }))

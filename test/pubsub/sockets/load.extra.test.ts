@@ -2,6 +2,7 @@ import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { Registry } from '../../../src/index.ts'
 import { createPubSub } from '../../../src/pubsub/index.ts'
+import { localNodeOf } from '../../../src/tracker/local-node.ts'
 import { freePort } from '../../support/free-port.ts'
 import { linkTo } from '../../support/slow-link.ts'
 import { stall } from '../../support/stall.ts'
@@ -18,6 +19,12 @@ function doubtsOf(registries: readonly Registry[]): string[] {
   return doubts
 }
 
+const waysOf = (registry: Registry) =>
+  localNodeOf(registry)
+    .pubsub.links()
+    .filter(({ node }) => node !== registry.tracker.id)
+    .map(({ way }) => way)
+
 test('full speed in both directions on a link of 256 kbit/s takes no node down, and changes still pass', async () => {
   // Nothing listens there, so the nodes find no way around the link.
   const options = { profile: 'lan', advertise: '127.0.0.1:1' } as const
@@ -29,6 +36,7 @@ test('full speed in both directions on a link of 256 kbit/s takes no node down, 
     createPubSub(registry, { maxQueueBytes: 100_000 }).on('gap', () => undefined),
   )
   await Promise.all(pubsubs.map((pubsub) => pubsub.whenReady()))
+  await waitFor(() => expect([a, b].map(waysOf)).toEqual([['socket'], ['socket']]))
   const doubts = doubtsOf([a, b])
   let heldMs = 0
   for (const end = performance.now() + 15_000; performance.now() < end;) {

@@ -13,8 +13,6 @@ export function bytesOfSocket(socket: Socket): ByteStream {
   const unread: Buffer[] = []
   let unreadBytes = 0
   let reader: ((step: IteratorResult<Uint8Array>) => void) | undefined
-  let writer: PromiseWithResolvers<void> | undefined
-  const closed = (): Error => socket.errored ?? new Error('the socket is closed')
   const give = (step: IteratorResult<Uint8Array>): void => {
     const waiting = reader
     reader = undefined
@@ -29,28 +27,25 @@ export function bytesOfSocket(socket: Socket): ByteStream {
     unreadBytes += value.length
     if (unreadBytes > MAX_UNREAD_BYTES) socket.pause()
   })
-  socket.on('drain', () => {
-    writer?.resolve()
-    writer = undefined
-  })
-  socket.on('close', () => {
-    writer?.reject(closed())
-    give(DONE)
-  })
-  const write = (bytes: Uint8Array): Promise<void> => {
-    if (!socket.writable) return Promise.reject(closed())
-    return socket.write(bytes) ? ROOM : (writer ??= Promise.withResolvers()).promise
+  socket.on('close', () => give(DONE))
+  // Node joins all writes that wait, and TLS hands over only whole records of up to 16 KiB. Joined messages would arrive at the same
+  // moment, which looks like a fast link. So there is no room while one message waits.
+  const writeParts = (parts: readonly Uint8Array[], length: number): Promise<void> => {
+    if (!socket.writable) return Promise.reject(socket.errored ?? new Error('the socket is closed'))
+    const turn: PromiseWithResolvers<void> | undefined =
+      socket.writableLength > 0 ? Promise.withResolvers() : undefined
+    const written = turn && ((error?: Error | null) => (error ? turn.reject(error) : turn.resolve()))
+    if (length <= MAX_JOINED_BYTES) socket.write(Buffer.concat(parts, length), written)
+    else {
+      socket.cork()
+      parts.forEach((part, index) => socket.write(part, index === parts.length - 1 ? written : undefined))
+      socket.uncork()
+    }
+    return turn?.promise ?? ROOM
   }
   return {
-    write,
-    writeParts(parts, length) {
-      if (length <= MAX_JOINED_BYTES) return write(Buffer.concat(parts, length))
-      socket.cork()
-      for (const part of parts.slice(0, -1)) socket.write(part)
-      const written = write(parts.at(-1) ?? Buffer.of())
-      socket.uncork()
-      return written
-    },
+    write: (bytes) => writeParts([bytes], bytes.length),
+    writeParts,
     chunks: {
       next() {
         const value = unread.shift()
