@@ -44,3 +44,19 @@ test('a node that cannot join lists its own services after 10 s, and also tells 
   registration.unregister()
   expect(await poll()).toEqual([false])
 })
+
+test('an empty list of a service is degraded until the node has joined, and any list in a freeze', async () => {
+  using net = new SimulatedNetwork({ seed: 1 })
+  const { registry, send } = await withoutSeed(net)
+  registry.register(BILLING)
+  const degraded = async () =>
+    (await Promise.all([send('GET /v1/services/Billing'), send('GET /v1/services/Mail')])).map(
+      ({ json }) => (json as { degraded: boolean }).degraded,
+    )
+  expect(await degraded()).toEqual([false, true])
+  await SimNode.start({ net, name: 'b', join: [], options: {} })
+  await net.settle(registry.whenReady())
+  expect(await degraded()).toEqual([false, false])
+  registry.freeze()
+  expect(await degraded()).toEqual([true, true])
+})
