@@ -3,42 +3,12 @@ import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { readPage, snippetsOf } from '../docs/pages.ts'
 import { freePort, freePorts } from '../support/free-port.ts'
 import { emptyFolder, pack, projectWith, shell, USER_ENV, writeFiles } from './project.ts'
-
-const readme = readPage('README.md')
-const blocks = [readme, readPage('docs/getting-started.md')].flatMap(snippetsOf).map(({ code }) => code)
-
-/** The lines of the first block that has this text, without those that set the path. */
-const commandsWith = (text: string): string =>
-  blocks.find((code) => code.includes(text))!.replaceAll(/^(?:checkout|tarball)=.*\n/gm, '')
-
-/** A search path in which `npm` or `pnpm` is this package manager. */
-async function pathWith(manager: string): Promise<string> {
-  const folder = await emptyFolder()
-  const script = `#!/bin/sh\nexec node '${resolve('node_modules/pnpm/bin/pnpm.mjs')}' "$@"\n`
-  if (manager === 'pnpm') await writeFiles(folder, { 'node_modules/.bin/pnpm': script })
-  await shell(
-    folder,
-    manager === 'pnpm' ? 'chmod +x node_modules/.bin/pnpm' : `npm install --no-audit --prefix . ${manager}`,
-  )
-  return `${join(folder, 'node_modules/.bin')}:${USER_ENV.PATH}`
-}
+import { blocks, commandsWith, NO_SCRIPTS, pathWith, readme } from './readme.ts'
 
 /** `pnpm init` would otherwise pin the newest pnpm, and the next command would download that in place of ours. */
 const OWN_PNPM = { pnpm_config_init_package_manager: 'false' }
-const NO_SCRIPTS = { npm_config_ignore_scripts: 'true', pnpm_config_ignore_scripts: 'true' }
-
-test('npm 12 sets up a clone without a warning, and packs it also where scripts are blocked', async () => {
-  const [folder, PATH] = [await emptyFolder(), await pathWith('npm@12')]
-  await shell(folder, 'git clone --quiet "$checkout" .', { checkout: resolve('.') })
-  expect(await shell(folder, 'npm ci --no-audit 2>&1 && npm run demo 2>&1', { PATH })).not.toMatch(/npm warn/)
-  // The install has run already.
-  const packing = commandsWith('npm pack').replace('npm ci', 'rm -r dist')
-  await shell(folder, packing, { PATH, ...NO_SCRIPTS })
-  expect(await shell(folder, 'tar -tf rollcall-*.tgz')).toContain('package/dist/index.js\n')
-})
 
 test.each([
   ['npm@11', 'a tarball', 'npm install "$tarball', {}],
