@@ -32,3 +32,10 @@ test('a write that waits is rejected when the socket breaks, and so is each late
   await expect(waiting).rejects.toThrow('reset')
   await expect(stream.write(Buffer.of(3))).rejects.toThrow('reset')
 })
+
+test('a read that waits ends when the socket closes', async () => {
+  const { socket, stream } = lateSocket()
+  const read = stream.chunks.next()
+  socket.destroy()
+  expect(await read).toEqual({ done: true, value: undefined })
+})
