@@ -225,7 +225,7 @@ export class Outbox {
     if (writer.isReplaceable) {
       const socket = this.#socket.take()
       this.#hangUp(writer.channel)
-      void this.#run(socket)
+      void this.#run(socket, writer.roundTripMs)
     } else {
       writer.isPausing ||= isAfterReceipt
       writer.write(true)
@@ -233,14 +233,14 @@ export class Outbox {
     this.#watch()
   }
 
-  async #run(socket?: Channel): Promise<void> {
+  async #run(socket?: Channel, roundTripMs?: number): Promise<void> {
     const attempt = new AbortController()
     this.#link = { is: 'opening', attempt }
     this.#earlierSilenceMs = this.#deadline.silentMs
     try {
       const { transport } = this.#local.pubsub.parts
       const channel = socket ?? (await transport.open(this.node, 'pubsub', attempt.signal))
-      if (this.#attempt === attempt) await this.#converse(channel, attempt)
+      if (this.#attempt === attempt) await this.#converse(channel, attempt, roundTripMs)
       else channel.abort(GIVEN_UP)
     } catch (error) {
       if (this.#attempt === attempt) this.failure = toError(error)
@@ -252,12 +252,12 @@ export class Outbox {
     this.#link = { is: 'pausing', timer: this.#local.clock.setTimer(() => this.#reopen(), pauseMs) }
   }
 
-  async #converse(channel: Channel, attempt: AbortController): Promise<void> {
+  async #converse(channel: Channel, attempt: AbortController, roundTripMs?: number): Promise<void> {
     const { clock, pubsub } = this.#local
     const earlierMs = this.#earlierAt === undefined ? undefined : Math.ceil(clock.now() - this.#earlierAt)
     const counts = { first: this.queue.first, unsent: this.#unsent, leftOut: this.leftOut }
     const hello = { ...this.#ids, ...counts, attempt: this.#attempts++, earlierMs }
-    const writer = new StreamWriter(clock, channel, this.queue, hello)
+    const writer = new StreamWriter(clock, channel, this.queue, hello, roundTripMs)
     if (this.#onEnd !== undefined) writer.mark = 'due'
     this.failure = undefined
     this.#link = { is: 'open', attempt, writer }

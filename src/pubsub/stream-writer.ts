@@ -46,7 +46,11 @@ export class StreamWriter {
   #isBusy = false
   #isStopped = false
 
-  constructor(clock: Clock, channel: Channel, queue: BatchQueue, hello: PubSubHello) {
+  /**
+   * @param roundTripMs - that of the stream which this channel replaces. The answer to the hello may wait behind the messages of the
+   * peer, and the window would then be too large for the link
+   */
+  constructor(clock: Clock, channel: Channel, queue: BatchQueue, hello: PubSubHello, roundTripMs?: number) {
     this.channel = channel
     this.#queue = queue
     this.#window = new LinkWindow(
@@ -54,8 +58,7 @@ export class StreamWriter {
       () => new Promise<number>((answer) => this.#answers.push(answer)),
       WINDOW,
     )
-    // The answer to the hello may wait behind the messages of the peer. The window would then be too large for the link.
-    if (channel.roundTripMs !== undefined) this.#window.measured(channel.roundTripMs)
+    if (roundTripMs !== undefined) this.#window.measured(roundTripMs)
     this.#ask()
     this.#send([encodePubSubMessage({ $case: 'hello', value: hello })])
   }
@@ -63,6 +66,10 @@ export class StreamWriter {
   /** On a stream, pieces wait for the answer to the hello. On a socket they need not, because the receiver has answered on the stream. */
   get mayWrite(): boolean {
     return this.isOpen || this.channel.isSocket === true
+  }
+
+  get roundTripMs(): number {
+    return this.#window.roundTripMs
   }
 
   /** Whether a receipt was requested, and has not arrived yet. */

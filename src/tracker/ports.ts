@@ -27,8 +27,6 @@ export interface Channel {
   sendParts?(parts: readonly Uint8Array[]): Promise<void>
   /** @internal It has a socket of its own, which can fail while the connection to the peer works, and the other way round. */
   readonly isSocket?: boolean
-  /** @internal The shortest round trip that was seen on its connection, ms. */
-  readonly roundTripMs?: number
 }
 
 /**

@@ -22,7 +22,7 @@ test('a late answer to the hello does not let more data wait on a slow link', as
     return Promise.resolve()
   }
   const hello = { sender: 1, receiver: 1, series: 1, first: 0, unsent: 0, attempt: 0 } as PubSubHello
-  const writer = new StreamWriter(clock, { send, roundTripMs: ROUND_TRIP_MS } as Channel, queue, hello)
+  const writer = new StreamWriter(clock, { send } as Channel, queue, hello, ROUND_TRIP_MS)
   for (let count = 0; count < 100; count++)
     queue.push({ records: Buffer.alloc(5_000), count: 1, to: undefined, at: 0 }, Infinity)
   await clock.advance(18_000)

@@ -151,3 +151,23 @@ it('an idle pair sends nothing', () =>
     await net.run(60_000)
     expect(net.traffic.pubsub.bytes).toBe(bytes)
   }))
+
+it('a socket takes over the round trip of the stream that it replaces, and a new stream measures its own', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { a, b, sockets, way } = await pair(net, true)
+    const flushMs = async (): Promise<number> => {
+      await net.until('it has a socket', 10_000, () => way() === 'socket')
+      await net.run(1_000)
+      const start = net.clock.now()
+      for (let count = 0; count < 120; count++) a.pubsub.publish(TOPIC, new Uint8Array(5_000))
+      await net.settle(a.pubsub.flush())
+      return net.clock.now() - start
+    }
+    net.setFaults(a.node, b.node, { delayMs: [400, 400], bytesPerSecond: 300_000 })
+    sockets.isRefused = false
+    const withOldRoundTrip = await flushMs()
+    sockets.opened[0]!.abort(new Error('reset'))
+    await net.run(1)
+    const withNewRoundTrip = await flushMs()
+    expect(withNewRoundTrip).toBeLessThan(withOldRoundTrip / 2)
+  }))

@@ -52,8 +52,6 @@ export class Channels {
   readonly #open = new Set<FramedChannel>()
   /** Protocols that this node accepts here. Another transport may use the same libp2p node. */
   readonly #accepted: string[] = []
-  /** The shortest time in which a stream has opened, ms. */
-  readonly #roundTrips = new WeakMap<ConnectionLike, number>()
   readonly #stopped = new AbortController()
 
   constructor(
@@ -108,15 +106,9 @@ export class Channels {
     try {
       const startedAt = systemClock.now()
       const stream = await connection.newStream(protocol, { signal })
-      const roundTripMs = Math.min(
-        systemClock.now() - startedAt,
-        this.#roundTrips.get(connection) ?? Infinity,
-      )
-      this.#roundTrips.set(connection, roundTripMs)
-      this.#links()?.measured(connection.remotePeer.toString(), roundTripMs)
-      const opened = this.#add(connection, purpose, stream)
-      const channel = purpose === 'socket' ? await this.#toSocket(opened, connection) : opened
-      return Object.assign(channel, { roundTripMs })
+      this.#links()?.measured(connection.remotePeer.toString(), systemClock.now() - startedAt)
+      const channel = this.#add(connection, purpose, stream)
+      return purpose === 'socket' ? await this.#toSocket(channel, connection) : channel
     } catch (error) {
       if (!isError(error) || error.name !== 'UnsupportedProtocolError') throw error
       throw new RollcallError('ROLLCALL_PROTOCOL_MISMATCH', `the peer lacks ${protocol}`, { cause: error })
