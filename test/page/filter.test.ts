@@ -48,7 +48,7 @@ const shards = servicesOf(
   [
     instance({ id: 'N1/5/12', metadata: { shard: 177, follows: 'N1/5/1' } }),
     instance({ id: 'N1/5/1', metadata: { shard: 17, old_shard: 177 } }),
-    instance({ id: 'N1/5/20', metadata: { Shard: '177-B' }, reason: 'code=503' }),
+    instance({ id: 'N1/5/20', metadata: { Shard: '177-B', day: '2026/10/15' }, reason: 'code=503' }),
   ],
   [],
   [node()],
@@ -60,6 +60,8 @@ test.each([
   ['…N1/…/1', ['N1/5/1']],
   ['N1/5/12', ['N1/5/12']],
   ['N1/5/2', []],
+  ['N1/5/', ['N1/5/12', 'N1/5/1', 'N1/5/20']],
+  ['2026/10/1', ['N1/5/20']],
   ['shard=', ['N1/5/12', 'N1/5/1', 'N1/5/20']],
   ['shard=177', ['N1/5/12']],
   ['mail shard=177-B', ['N1/5/20']],

@@ -1,7 +1,7 @@
 // The words for an instance. The views show them, and the filter searches them.
 import type { CallOptions, Instance } from '../../registry/api/types.ts'
 import { dayAndTime, number } from './format.ts'
-import { joinValues } from './words.ts'
+import { joinValues, type Searchable } from './words.ts'
 
 /** `…x7Kq2p/…/3`: the ends of the id of the node and of the id of the instance. */
 export const shortIdOf = (id: string): string => id.replace(/^.*?(.{0,6})\/\d+(\/\d+)$/s, '…$1/…$2')
@@ -19,11 +19,13 @@ export const describeCapabilities = ({ capabilities }: Instance): string | undef
     .map(([name, state]) => `${name}: ${state}`)
     .join(', ') || undefined
 
+type Details = Omit<Searchable, 'names'>
+
 /** All rows are made anew after each change, but most instances stay the same objects. */
-const texts = new WeakMap<Instance, string>()
+const texts = new WeakMap<Instance, Details>()
 
 /** All that the page shows of an instance, in lower case, except for its names and its state. */
-export function detailsOf(instance: Instance): string {
+export function detailsOf(instance: Instance): Details {
   const known = texts.get(instance)
   if (known !== undefined) return known
   const { id, version, address, zone, reason, weight, levers, functions, metadata, registeredAt } = instance
@@ -32,8 +34,6 @@ export function detailsOf(instance: Instance): string {
     address,
     zone,
     reason,
-    id,
-    shortIdOf(id),
     levers && 'lever',
     describeMarks(instance),
     describeCapabilities(instance),
@@ -43,6 +43,7 @@ export function detailsOf(instance: Instance): string {
     describeCalls(instance),
     JSON.stringify(metadata),
   ])
-  texts.set(instance, text)
-  return text
+  const details = { text, ids: joinValues([id, shortIdOf(id)]) }
+  texts.set(instance, details)
+  return details
 }

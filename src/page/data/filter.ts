@@ -21,7 +21,8 @@ function healthTextOf(row: InstanceRow): string | undefined {
 const searchableOf = (row: InstanceRow): Searchable =>
   (row.searchable ??= {
     names: joinValues([row.instance.name, row.nodeName]),
-    text: `${joinValues([stateOf(row), row.doubt, row.isStale && 'stale', healthTextOf(row)])}\n${detailsOf(row.instance)}`,
+    text: `${joinValues([stateOf(row), row.doubt, row.isStale && 'stale', healthTextOf(row)])}\n${detailsOf(row.instance).text}`,
+    ids: detailsOf(row.instance).ids,
   })
 
 /** Making the texts is most of the work of a filter. This does it before the first key. */

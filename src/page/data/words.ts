@@ -4,6 +4,8 @@ export interface Searchable {
   readonly names: string
   /** Everything else. A word must match from the start of a word, so `ready` does not find `unready`. */
   readonly text: string
+  /** The ids of instances. As `text`, but a whole id is not the start of another: `n/7/1` does not find `n/7/12`. */
+  readonly ids: string
 }
 
 /** One word of a filter. */
@@ -11,7 +13,7 @@ export interface Word {
   readonly letters: string
   /** Whether it begins with a letter or a digit. Any other word, such as `:8080`, matches anywhere. */
   readonly needsStart: boolean
-  /** Whether it is the id of an instance. Then it is not the start of a word: `n/7/1` does not find `n/7/12`. */
+  /** Whether it ends like the id of an instance. */
   readonly isWhole: boolean
   /** Whether it follows a negation. Only then it matches a negated word: `ready` does not find `not ready`. */
   readonly isNegated: boolean
@@ -49,25 +51,26 @@ export const joinValues = (values: readonly (string | number | false | null | un
     .toLowerCase()
 
 /** Whether a word of a text in lower case begins with this word. */
-export function isInText(text: string, { letters, needsStart, isWhole, isNegated }: Word): boolean {
+export function isInText(text: string, { letters, needsStart, isNegated }: Word): boolean {
   for (let at = text.indexOf(letters); at >= 0; at = text.indexOf(letters, at + 1)) {
-    if (isWhole && isLetterOrDigit(text.charCodeAt(at + letters.length))) continue
     if (!needsStart || (startsWord(text, at) && (isNegated || !followsNegation(text, at)))) return true
   }
   return false
 }
 
 /** See `Searchable` for the rules. */
-export const hasWord = ({ names, text }: Searchable, word: Word): boolean =>
-  names.includes(word.letters) || isInText(text, word)
+export const hasWord = ({ names, text, ids }: Searchable, word: Word): boolean =>
+  names.includes(word.letters) ||
+  isInText(text, word) ||
+  (isInText(ids, word) && (!word.isWhole || `${ids}\n`.includes(`${word.letters}\n`)))
 
 type Values = Parameters<typeof joinValues>[0]
 
-/** A test whether names and other values together have all words of `q`. */
-export function wordMatcher(q: string | undefined): (names: Values, others: Values) => boolean {
+/** A test whether names, other values and ids together have all words of `q`. */
+export function wordMatcher(q: string | undefined): (names: Values, others: Values, ids?: Values) => boolean {
   const words = wordsOf(q)
-  return (names, others) => {
-    const searchable = { names: joinValues(names), text: joinValues(others) }
+  return (names, others, ids = []) => {
+    const searchable = { names: joinValues(names), text: joinValues(others), ids: joinValues(ids) }
     return words.every((word) => hasWord(searchable, word))
   }
 }

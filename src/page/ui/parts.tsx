@@ -158,9 +158,8 @@ const END_LENGTH = 10
 /** A value that people paste elsewhere, with its button. If it does not fit, it is shortened in the middle. */
 export const Copyable = ({ text, what }: { readonly text: string; readonly what: string }): VNode => (
   <span class="copyable">
-    <code title={text}>
-      <span>{text.slice(0, -END_LENGTH)}</span>
-      {text.slice(-END_LENGTH)}
+    <code title={text} data-end={text.slice(-END_LENGTH)} style={{ '--length': text.length }}>
+      <span>{text}</span>
     </code>
     <Copy text={text} what={what} />
   </span>

@@ -20,12 +20,8 @@ export function EventsView(): VNode {
   const shown = events.filter(({ at, name, subject, detail, instance }) =>
     hasWords(
       [subject, instance?.name, instance?.nodeName],
-      [
-        timeOfDay(at),
-        name,
-        detail,
-        ...(instance ? [instance.id, shortIdOf(instance.id), addressOf(instance)] : []),
-      ],
+      [timeOfDay(at), name, detail, instance && addressOf(instance)],
+      instance && [instance.id, shortIdOf(instance.id)],
     ),
   )
   return (

@@ -89,10 +89,17 @@ describePage('the filter finds what the page shows', (fixture) => {
     await expectFound(driver, 'Instances', 3, id, ['a:1'])
     const link = driver.page.getByRole('link', { name: 'Take out of service…' })
     expect(new URLSearchParams((await link.getAttribute('href'))!).get('instance')).toBe(id)
-    const [isShortened, isEndSeen] = await driver.page.evaluate<boolean[]>(`((code) => [
-      code.firstChild.scrollWidth > code.firstChild.clientWidth, code.scrollWidth <= code.clientWidth + 1,
-    ])(document.querySelector('code[title="${id}"]'))`)
-    expect([isShortened, isEndSeen]).toEqual([true, true])
+    const look = () =>
+      driver.page.evaluate(`((code) => ({
+        isShortened: code.firstChild.scrollWidth > code.firstChild.clientWidth,
+        addedEnd: getComputedStyle(code, '::after').width !== '0px' && getComputedStyle(code, '::after').content,
+        fits: code.scrollWidth <= code.clientWidth + 1,
+        isFound: (getSelection().collapse(code), find('${id}')) && code.contains(getSelection().anchorNode),
+      }))(document.querySelector('code[title="${id}"]'))`)
+    const addedEnd = `"${id.slice(-10)}" / ""`
+    expect(await look()).toEqual({ isShortened: true, addedEnd, fits: true, isFound: true })
+    await driver.page.setViewportSize({ width: 1_920, height: 1_000 })
+    await expect.poll(look).toEqual({ isShortened: false, addedEnd: false, fits: true, isFound: true })
     await expectFound(driver, 'Instances', 3, 'shard=1', ['a:1'])
     await expectFound(driver, 'Instances', 3, 'shard=17', ['a:17'])
   })
