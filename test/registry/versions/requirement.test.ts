@@ -71,7 +71,7 @@ describe('npm ranges', () => {
     )
     // A test in which nothing matches would prove little.
     expect(matched).toBeGreaterThan(RUNS / 10)
-  }, 120_000)
+  })
 
   test.each([
     ['2.1.7', '2.1', true],
