@@ -18,6 +18,7 @@ const LIBRARY_TOPICS: readonly string[] = [
   '$lever',
   '$lever-challenge',
   '$lever-answer',
+  '$missing',
   ...Object.values(CANDIDACY_TOPICS),
   ...Object.values(NOTE_TOPICS),
 ]
