@@ -18,6 +18,9 @@ const SOCKETS = [
 const WAITING = { maxWorkers: 2 * availableParallelism(), sequence: { groupOrder: 1 } }
 /** The slow ones keep many processes busy. With as many workers, those would wait seconds for a CPU, and miss their times. */
 const BUSY = { maxWorkers: availableParallelism() + 1, sequence: { groupOrder: 2 } }
+const ALONE = { maxWorkers: 1, sequence: { groupOrder: 3 } }
+/** Tests that need a whole core. With a fraction of one, their handshakes and syncs time out, and begin again. */
+const HEAVY = ['test/hostile/floods.extra.test.ts', 'test/pubsub/sockets/load.extra.test.ts']
 /** Tests that `npm test` leaves out: they are slow, or need root, the git history or another program than Node. */
 const EXTRA = ['test/**/*.extra.test.ts']
 /** Tests that measure the heap, so they cannot share a process with others. */
@@ -120,8 +123,9 @@ export default defineConfig(({ mode }) => {
           'extra-sockets',
           SOCKETS.map((glob) => glob.replace('.test.ts', '.extra.test.ts')),
           BUSY,
-          MIXED,
+          [...MIXED, ...HEAVY],
         ),
+        real('heavy', HEAVY, ALONE),
         real('sockets', SOCKETS, WAITING, EXTRA),
         real('browser', BROWSER, BUSY),
       ],
