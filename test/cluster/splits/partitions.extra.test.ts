@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { cluster, expectSame, from, haveMet, LINK_DEFAULTS } from '../../../src/testing/index.ts'
+import { cluster, differences, expectSame, from, haveMet, LINK_DEFAULTS } from '../../../src/testing/index.ts'
 import type { SimNode, SimulatedNetwork } from '../../../src/testing/index.ts'
 import {
   expectOrderly,
@@ -156,7 +156,9 @@ describe('a node that is cut off from all others', () => {
       net.isolate(d)
       await net.run(ms)
       net.heal()
-      await net.until('all have met', 4 * PERIOD_MS, () => haveMet([b, c, d]))
+      // The return is a write too: the node withdraws its report of the missing nodes.
+      const agree = () => haveMet([b, c, d]) && differences(b, c, d).length === 0
+      await net.until('all have met, and agree', 4 * PERIOD_MS, agree)
       expectSame(b, c, d)
     })
   })
