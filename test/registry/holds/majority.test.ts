@@ -225,19 +225,24 @@ describe('a node that starts on the smaller side', () => {
     }),
   )
 
-  test('learns of the split from a seed that has no room for more users', () =>
-    withSite(
-      'www-',
-      async (site) => {
-        const [larger, [seed]] = split(site, 3, 'new')
-        for (let user = 0; user < 100; user++) seed!.tracker.track(new Monitor(), 'room', `${user}`, {})
-        await site.net.run(DOWN_MS)
-        const newcomer = await site.start('new', seed!)
-        await site.net.run(DOWN_MS)
-        expect([site.heldBy(...larger), site.heldBy(newcomer)]).toEqual([ALL_KEYS, []])
-      },
-      { maxEntriesPerNode: 100 },
-    ))
+  test.each([{ maxEntriesPerNode: 100 }, { maxReplicaBytes: 400_000 }])(
+    'learns of the split from a seed that has no room for more users, with %j',
+    (limit) =>
+      withSite(
+        'www-',
+        async (site) => {
+          const [larger, [seed]] = split(site, 3, 'new')
+          expect(() => {
+            for (let user = 0; user < 1_000; user++) seed!.tracker.track(new Monitor(), 'room', `${user}`, {})
+          }).toThrow(Object.keys(limit)[0])
+          await site.net.run(DOWN_MS)
+          const newcomer = await site.start('new', seed!)
+          await site.net.run(DOWN_MS)
+          expect([site.heldBy(...larger), site.heldBy(newcomer)]).toEqual([ALL_KEYS, []])
+        },
+        limit,
+      ),
+  )
 
   test('learns of the split also if it is the only seed there, which the others dial again', () =>
     withSite('wwwww', async ({ net, nodes: [a, b, c, d, e], heldBy }) => {
