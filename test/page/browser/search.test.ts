@@ -94,12 +94,15 @@ describePage('the filter finds what the page shows', (fixture) => {
         isShortened: code.firstChild.scrollWidth > code.firstChild.clientWidth,
         addedEnd: getComputedStyle(code, '::after').width !== '0px' && getComputedStyle(code, '::after').content,
         fits: code.scrollWidth <= code.clientWidth + 1,
+        hasGap: code.clientWidth > code.firstChild.scrollWidth + 1,
         isFound: (getSelection().collapse(code), find('${id}')) && code.contains(getSelection().anchorNode),
       }))(document.querySelector('code[title="${id}"]'))`)
     const addedEnd = `"${id.slice(-10)}" / ""`
-    expect(await look()).toEqual({ isShortened: true, addedEnd, fits: true, isFound: true })
+    expect(await look()).toEqual({ isShortened: true, addedEnd, fits: true, hasGap: false, isFound: true })
     await driver.page.setViewportSize({ width: 1_920, height: 1_000 })
-    await expect.poll(look).toEqual({ isShortened: false, addedEnd: false, fits: true, isFound: true })
+    await expect
+      .poll(look)
+      .toEqual({ isShortened: false, addedEnd: false, fits: true, hasGap: false, isFound: true })
     await expectFound(driver, 'Instances', 3, 'shard=1', ['a:1'])
     await expectFound(driver, 'Instances', 3, 'shard=17', ['a:17'])
   })
