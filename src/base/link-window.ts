@@ -87,7 +87,11 @@ export class LinkWindow {
     return this.#receipts
   }
 
-  /** A question to the peer was answered after this time. */
+  /**
+   * A question to the peer was answered after this time. The round trip never rises: a longer one looks the same as a queue of another
+   * stream, and two windows would then enlarge each other until probes time out. The price is that a link whose delay grows by more than
+   * `queueMs` is not filled until the next window begins.
+   */
   measured(ms: number): void {
     this.#roundTripMs = Math.min(ms, this.#roundTripMs ?? MAX_ROUND_TRIP_MS)
   }

@@ -85,3 +85,15 @@ test.each([
   const found = filterServices(servicesOf(instances, [], [node(), node({ id: 'n2' })], []), filter)
   expect(found.flatMap(({ rows }) => rows.map((row) => row.instance.id))).toEqual(ids)
 })
+
+test.each([
+  ['billing', ['2']],
+  ['unready', ['3']],
+  ['eu-west', ['4']],
+  ['stale', ['5']],
+])('the word %s finds only the row that shows it', (q, ids) => {
+  const differences = [{}, { name: 'Billing' }, { state: 'unready' }, { metadata: { region: 'eu-west' } }]
+  const instances = differences.map((fields, at) => instance({ id: `${at + 1}`, ...fields }))
+  const found = filterServices(servicesOf(instances, [instance({ id: '5' })], [node()], []), { q })
+  expect(found.flatMap(({ rows }) => rows.map((row) => row.instance.id))).toEqual(ids)
+})

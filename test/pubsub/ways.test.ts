@@ -1,5 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
+import type { Channel } from '../../src/tracker/ports.ts'
 import { linksOf, listen, numbers, publishAll, slowDown, TOPIC, type Listening } from './members.ts'
 import { giveSockets, silence } from './simulated-sockets.ts'
 
@@ -26,6 +27,37 @@ it('a socket that goes silent is replaced within the time of flush, and tried ag
     publishAll(a, [2])
     await net.run(3_900)
     expect(b.seen).toEqual([1, 2])
+  }))
+
+it('the stream that a socket replaces is closed', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { a, sockets, way } = await pair(net)
+    const opened = vi.spyOn(a.node.transport, 'open')
+    sockets.opened[0]!.abort(new Error('reset'))
+    await net.until('it opens a stream', 10_000, () => opened.mock.calls.length > 0, 1)
+    const aborted = vi.spyOn(await net.settle(opened.mock.results[0]!.value as Promise<Channel>), 'abort')
+    await net.run(500)
+    expect([way(), aborted.mock.calls.length]).toEqual(['stream', 0])
+    await net.until('it has a socket', 10_000, () => way() === 'socket')
+    expect(aborted).toHaveBeenCalled()
+  }))
+
+it('a stream that opens only after its receiver has left is closed unused', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { a, b, sockets } = await pair(net)
+    const { transport } = a.node
+    const stream = await net.settle(transport.open(b.node.id, 'pubsub', new AbortController().signal))
+    const [sent, aborted] = [vi.spyOn(stream, 'send'), vi.spyOn(stream, 'abort')]
+    const late = Promise.withResolvers<typeof stream>()
+    const opened = vi.spyOn(transport, 'open').mockReturnValueOnce(late.promise)
+    sockets.opened[0]!.abort(new Error('reset'))
+    await net.until('it opens a stream', 10_000, () => opened.mock.calls.length > 0)
+    expect(opened.mock.calls[0]![1]).toBe('pubsub')
+    await net.settle(b.pubsub.close())
+    await net.run(10_000)
+    late.resolve(stream)
+    await net.run(1)
+    expect([sent.mock.calls.length, aborted.mock.calls.length]).toEqual([0, 1])
   }))
 
 it('an idle socket stays', () =>
